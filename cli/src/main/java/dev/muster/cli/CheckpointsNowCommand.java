@@ -16,7 +16,7 @@ import picocli.CommandLine.Spec;
     description = "Save a checkpoint to storage now, in addition to the periodic ones.",
     footer = {
       "",
-      "Prints the step that will be saved, without waiting for it. If none can be"
+      "Prints the step that will be saved and its place, without waiting. If none can be"
           + " saved, prints the reason and exits with code 1.",
       "",
       "Examples:",

@@ -120,7 +120,8 @@ final class ConsoleCommand implements Callable<Integer> {
     return door;
   }
 
-  private static Path report(FoundRun found) throws IOException, JobSpecException {
+  private static Path report(FoundRun found)
+      throws IOException, JobSpecException, InterruptedException {
     var stored =
         found instanceof RendezvousRun named ? named.storedReport() : Optional.<Path>empty();
     if (stored.isPresent()) {
@@ -134,7 +135,8 @@ final class ConsoleCommand implements Callable<Integer> {
   }
 
   /** That of its end, or one made of what a run without a master has left. */
-  private static Path report(RunFolder folder) throws IOException, JobSpecException {
+  private static Path report(RunFolder folder)
+      throws IOException, JobSpecException, InterruptedException {
     boolean ended = RunFiles.read(folder.result(), Result.class).isPresent();
     if (ended && Files.exists(folder.report())) {
       return folder.report();

@@ -10,6 +10,8 @@ import dev.muster.cli.process.ByteTail;
 import dev.muster.cli.process.Interrupts;
 import dev.muster.cli.process.RankHistory;
 import dev.muster.master.jmx.JobMXBean.RankRow;
+import dev.muster.protocol.run.FirstCause;
+import dev.muster.protocol.run.Result;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -18,13 +20,18 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
 
 /** {@code muster logs}. */
 @Command(
     name = "logs",
-    description = "Print a worker's output.",
+    description = {
+      "Print a worker's output.",
+      "Without a flag, that of the worker whose failure has ended the run, or else of rank 0."
+    },
     footer = {
       "",
       "Examples:",
@@ -38,6 +45,7 @@ final class LogsCommand implements Callable<Integer> {
 
   @Mixin private HelpOption help;
   @Mixin private RunChoice choice;
+  @Spec private CommandSpec spec;
 
   @Option(
       names = "--rank",
@@ -77,11 +85,20 @@ final class LogsCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws Exception {
-    if ((rank == null) == (worker == null)) {
-      throw UserError.usage(
-          "name one worker: expected exactly one of --rank R and --worker NODE/NUMBER");
+    if (rank != null && worker != null) {
+      throw UserError.usage("name one worker: expected only one of --rank and --worker");
     }
     var found = choice.findAnywhere(run);
+    if (rank == null && worker == null) {
+      worker = found.result().map(Result::firstCause).map(FirstCause::worker).orElse(null);
+      rank = 0;
+      spec.commandLine()
+          .getErr()
+          .println(
+              worker == null
+                  ? "muster: this is rank 0; --rank selects another"
+                  : "muster: this is worker %s, whose failure has ended the run".formatted(worker));
+    }
     var id = worker == null ? workerOfRank(found) : worker;
     var home = found.logs(id);
     if (home.isPresent()) {

@@ -1,11 +1,13 @@
 package dev.muster.cli;
 
 import dev.muster.cli.attach.ConsoleClient;
+import dev.muster.cli.attach.FoundRun;
 import dev.muster.cli.attach.LeaderConsole;
 import dev.muster.cli.attach.RunChoice;
 import dev.muster.cli.console.AlternateScreen;
 import dev.muster.cli.console.TopKeys;
 import dev.muster.cli.console.TopScreen;
+import dev.muster.master.page.PlainText;
 import dev.muster.protocol.run.RunJson;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -53,14 +55,10 @@ final class TopCommand implements Callable<Integer> {
       throw UserError.usage("--json requires --once");
     }
     var found = choice.find(run);
-    var where =
-        found
-            .console()
-            .orElseThrow(() ->
-                UserError.failed(
-                    "no running master to watch: run=%s; muster console shows what it left"
-                        .formatted(found.name())));
-    var client = new ConsoleClient(new LeaderConsole(found, where));
+    if (showsEnd(found)) {
+      return ExitCodes.SUCCESS;
+    }
+    var client = new ConsoleClient(new LeaderConsole(found, found.requireConsole()));
     try {
       if (once) {
         once(client);
@@ -68,11 +66,24 @@ final class TopCommand implements Callable<Integer> {
         watch(client);
       }
     } catch (IOException gone) {
-      throw UserError.failed(
-          "the master does not answer any more: %s; muster console shows what the run left"
-              .formatted(gone.getMessage()));
+      if (!showsEnd(found)) {
+        throw UserError.failed(
+            "the master does not answer: %s; muster console shows what the run left"
+                .formatted(gone.getMessage()));
+      }
     }
     return ExitCodes.SUCCESS;
+  }
+
+  /** Prints how the run has ended, if it has. A result is not the object that --json promises. */
+  private boolean showsEnd(FoundRun found) throws IOException {
+    var result = found.result().filter(_ -> !json);
+    if (result.isPresent()) {
+      var out = spec.commandLine().getOut();
+      found.summary(result.get(), true).stream().map(PlainText::printed).forEach(out::println);
+      out.flush();
+    }
+    return result.isPresent();
   }
 
   private void once(ConsoleClient client) throws IOException, InterruptedException {

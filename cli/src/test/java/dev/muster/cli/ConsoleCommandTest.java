@@ -62,7 +62,7 @@ class ConsoleCommandTest {
   @Test
   void givenNoLivingMaster_whenWatched_thenThatIsSaid() {
     assertThat(execute("top", "--once", folder.root().toString())).isEqualTo(1);
-    assertThat(err.toString()).contains("no running master to watch", "muster console");
+    assertThat(err.toString()).contains("the run has no master yet");
     assertThat(execute("top", "--json", folder.root().toString())).isEqualTo(2);
   }
 }

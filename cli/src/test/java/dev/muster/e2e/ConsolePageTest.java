@@ -61,7 +61,7 @@ class ConsolePageTest {
 
     var worker = page.value("document.querySelector('button[data-act=output]').dataset.target");
     page.click("button[data-act=output]");
-    page.await("#more h2", "Last output of " + worker);
+    page.await("#more h2", "Last output of rank 0");
     page.await("#more pre", Pattern.quote(lastLine(folder, worker)));
     page.click("#more form button");
   }

@@ -73,12 +73,12 @@ class LoginNodeTest {
     nodes.get(NODES.indexOf(left.getFirst())).await(() -> leader(left, 2).isPresent());
     assertThat(shell.start("d", VIEW, "7777", token).ends(0)).contains("\"role\":\"ACTIVE\"");
     assertThat(shell.run("d", "muster status")).contains("run llama  RUNNING", "workers 2/3");
-    assertThat(shell.run("d", "muster top --once llama")).contains("llama", "RUNNING");
+    assertThat(shell.run("d", "muster top --once llama")).contains("llama", "TRAINING");
     assertThat(shell.run("d", "muster list")).containsPattern("llama .* running").hasLineCount(2);
     var elsewhere = "cd home; muster %s --checkpoints ../saved";
     assertThat(shell.run("d", elsewhere.formatted("logs --rank 0"))).contains("Picked up JAVA");
     assertThat(shell.run("d", elsewhere.formatted("checkpoints now") + " || :"))
-        .containsAnyOf("will be saved", "is already being saved");
+        .contains("will be saved");
 
     hosts.unplug("d");
     assertThat(shell.start("d", "muster status llama").ends(1))

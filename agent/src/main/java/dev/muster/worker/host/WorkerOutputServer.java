@@ -63,14 +63,15 @@ final class WorkerOutputServer implements AgentLinkHandler {
     }
   }
 
-  /** A piece, however much there is. */
+  /** A piece, however much there is. A negative place counts from the end. */
   ToMaster.OutputRead answer(ToAgent.ReadOutput wanted) {
     var name = wanted.worker().toString().replace('/', '-');
     var file = logs.resolve(name).resolve(wanted.errors() ? "stderr.log" : "stdout.log");
     var none = new byte[0];
     try (var channel = FileChannel.open(file)) {
       var piece = ByteBuffer.allocate(PIECE_BYTES);
-      int read = channel.read(piece, Math.max(0, wanted.from()));
+      long from = wanted.from() < 0 ? channel.size() + wanted.from() : wanted.from();
+      int read = channel.read(piece, Math.max(0, from));
       return new ToMaster.OutputRead(
           node, wanted.request(), Arrays.copyOf(piece.array(), Math.max(0, read)), "");
     } catch (NoSuchFileException unknown) {

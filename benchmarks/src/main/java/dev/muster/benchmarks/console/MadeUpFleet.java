@@ -56,7 +56,8 @@ final class MadeUpFleet {
         step += SAMPLE_EVERY_MS / STEP_MS;
         samples.write(
             RunJson.bytes(
-                new Sample(at, RunState.RUNNING, generation, step, at, loss(), 1e6, List.of(), 0)));
+                new Sample(
+                    at, RunState.RUNNING, generation, step, at, loss(), 1e6, List.of(), 0, false)));
         samples.write('\n');
         if (at >= next) {
           write(loses(at), log);

@@ -34,13 +34,15 @@ public final class ServedRun {
     fleet.past(folder, System.currentTimeMillis(), Long.parseLong(arguments[2]));
     var job = JobSpecReader.read(List.of(), Map.of()).job();
     var beans = ManagementFactory.getPlatformMBeanServer();
+    var keeper = new RecordKeeper(folder, job, () -> true);
     var report =
         new RunReport(
+            keeper,
             List.of(
                 new RunFolderOutlet(folder),
                 new ConsoleOutlet(
                     folder,
-                    job,
+                    keeper,
                     fleet::master,
                     new Nobody(),
                     () -> new MusterBeans(beans, new Nobody()))),

@@ -124,7 +124,8 @@ class KubernetesScenarioTest {
       }
       assertThat(metrics).hasSize(2).filteredOn(text -> text.contains("muster_step")).hasSize(1);
       assertThat(type("kubectl exec job/llama -- /opt/muster/bin/muster status"))
-          .contains("RUNNING", "llama-0", "llama-1");
+          .containsPattern("TRAINING|RUNNING")
+          .contains("llama-0", "llama-1");
       super.grow();
     }
   }

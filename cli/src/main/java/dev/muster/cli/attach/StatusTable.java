@@ -1,14 +1,14 @@
 package dev.muster.cli.attach;
 
 import dev.muster.cli.console.Figures;
+import dev.muster.cli.console.JobLines;
 import dev.muster.cli.process.ForkParents;
 import dev.muster.master.jmx.JobMXBean;
 import dev.muster.master.jmx.JobStatus;
 import dev.muster.master.jmx.MasterSnapshot;
 import dev.muster.master.page.AnomalyText;
-import dev.muster.master.page.EventText;
 import dev.muster.master.page.OverheadText;
-import dev.muster.master.page.UtilizationText;
+import dev.muster.master.page.Words;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
@@ -56,67 +56,12 @@ public final class StatusTable {
   }
 
   private static void job(String run, JobStatus job, List<String> lines) {
-    lines.add(
-        "run "
-            + run
-            + "  "
-            + AnomalyText.state(job.state(), job.inDoubt())
-            + "  generation "
-            + job.generation()
-            + "  step "
-            + job.step()
-            + (job.totalSteps() > 0 ? "/" + job.totalSteps() : "")
-            + percent(job)
-            + (Double.isFinite(job.etaSeconds())
-                ? "  left " + Figures.duration(job.etaSeconds())
-                : ""));
-    if (!job.stateDetail().isEmpty()) {
-      lines.add(EventText.detail(job.stateDetail()));
+    lines.addAll(JobLines.of(run, job));
+    if (Double.isFinite(job.standing().goodput())) {
+      lines.add("goodput  " + Words.percent(job.standing().goodput()));
     }
-    lines.add(
-        (Double.isFinite(job.loss()) ? "loss " + Figures.loss(job.loss()) + "  " : "")
-            + (job.unitsPerSecond() > 0
-                ? Figures.rate(job.unitsPerSecond()) + " " + job.unit() + "/s  "
-                : "")
-            + "workers "
-            + job.worldSize()
-            + "/"
-            + job.maxWorldSize()
-            + " (at least "
-            + job.minWorldSize()
-            + ")"
-            + "  spares "
-            + job.spares());
-    var utilization = UtilizationText.of(job.utilization());
-    if (!utilization.isEmpty() && !job.unit().equals("tokens")) {
-      lines.add(String.join("  ", utilization));
-    }
-    lines.add(
-        "recoveries "
-            + job.recoveries()
-            + (job.recoveries() > 0
-                ? " (last " + Figures.ms(job.lastRecoverySeconds() * 1e3) + " ms)"
-                : "")
-            + "  failures "
-            + causes(job)
-            + "  user errors left "
-            + job.restartsRemaining());
-    lines.add(
-        job.checkpointStep() > 0
-            ? "checkpoint step "
-                + job.checkpointStep()
-                + ", "
-                + Figures.duration(job.checkpointAgeSeconds())
-                + " ago"
-            : "no checkpoint yet");
     if (job.overhead() != null) {
       OverheadText.lines(job.overhead()).forEach(line -> lines.add("overhead  " + line));
-    }
-    if (!job.slowRank().isEmpty()) {
-      lines.add("slow  " + job.slowRank());
-    }
-    if (job.lastFailure() != null) {
-      lines.add("last failure  " + job.lastFailure().text());
     }
     job.inDoubt().forEach(reason -> lines.add("in doubt  " + reason));
     if (!job.anomalies().isEmpty()) {
@@ -133,21 +78,6 @@ public final class StatusTable {
         parent.pid(),
         parent.sharedBytes() / MIB + " MiB",
         parent.ownBytes() / MIB + " MiB");
-  }
-
-  private static String percent(JobStatus job) {
-    return job.totalSteps() > 0
-        ? Figures.format(" (%.1f %%)", 100.0 * job.step() / job.totalSteps())
-        : "";
-  }
-
-  private static String causes(JobStatus job) {
-    if (job.restartsByCause().isEmpty()) {
-      return "0";
-    }
-    return job.restartsByCause().entrySet().stream()
-        .map(cause -> cause.getValue() + " " + cause.getKey())
-        .collect(Collectors.joining(", "));
   }
 
   private static String ranksOf(MasterSnapshot.NodeRow node, JobStatus job) {

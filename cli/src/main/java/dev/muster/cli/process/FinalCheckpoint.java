@@ -109,7 +109,8 @@ final class FinalCheckpoint {
             result.anomalies(),
             result.anomalyCounts(),
             result.inDoubt(),
-            result.overhead());
+            result.overhead(),
+            result.standing());
     Files.createDirectories(folder.root());
     RunFiles.write(folder.result(), corrected);
     return corrected;

@@ -48,8 +48,6 @@ final class RunDisplay {
   private final long startedNs = System.nanoTime();
   private final LookPace pace;
   private long plainLineDueNs = startedNs + PLAIN_LINE_NS;
-  private long firstStep = -1;
-  private long firstStepNs;
   private String awaited = ""; // by the start, as last printed
   private boolean closed;
   private OwnRanks ownRanks; // null: the ranks are known from events
@@ -290,8 +288,7 @@ final class RunDisplay {
       screen.line(line);
     }
     boolean more = showsOutput && !closed && !skips() && output.poll();
-    if (showsRun
-        && (screen.terminal() || awaitsStep() || System.nanoTime() - plainLineDueNs >= 0)) {
+    if (showsRun && (screen.terminal() || System.nanoTime() - plainLineDueNs >= 0)) {
       showProgress(reader.progress());
     }
     noticeClosed();
@@ -327,11 +324,6 @@ final class RunDisplay {
     return event.topic().startsWith("worker.") || event.topic().startsWith("generation.");
   }
 
-  /** The remaining time is estimated from when the first step was seen. */
-  private boolean awaitsStep() {
-    return reportsSteps && firstStep < 0;
-  }
-
   private void showProgress(Progress progress) {
     if (progress == Progress.NONE) {
       return;
@@ -357,18 +349,9 @@ final class RunDisplay {
   }
 
   private String line(Progress progress) {
-    long now = System.nanoTime();
-    if (!reportsSteps) {
-      return ProgressLine.plainCommand(progress, (now - startedNs) / 1e9);
-    }
-    if (progress.step() < firstStep) {
-      firstStep = -1; // training began again
-    }
-    if (firstStep < 0 && progress.step() > 0) {
-      firstStep = progress.step();
-      firstStepNs = now;
-    }
-    long done = firstStep < 0 ? 0 : progress.step() - firstStep;
-    return ProgressLine.text(progress, (now - firstStepNs) / 1e9, done);
+    var seen = progress.seenAt(System.currentTimeMillis());
+    return reportsSteps
+        ? ProgressLine.text(seen)
+        : ProgressLine.plainCommand(seen, (System.nanoTime() - startedNs) / 1e9);
   }
 }

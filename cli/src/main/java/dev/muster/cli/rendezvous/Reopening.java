@@ -34,6 +34,7 @@ public final class Reopening {
             List.of(),
             Map.of(),
             List.of(),
+            null,
             null);
     var outcome = new Outcome(STOPPED, record.outcome().node(), result);
     signed.propose(record.next(record.attempt(), record.round(), outcome));

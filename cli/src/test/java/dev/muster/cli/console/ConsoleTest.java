@@ -11,12 +11,15 @@ import dev.muster.master.jmx.JobMXBean;
 import dev.muster.master.jmx.JobSnapshot;
 import dev.muster.master.jmx.JobStatus;
 import dev.muster.master.jmx.MasterSnapshot;
+import dev.muster.protocol.run.Condition;
 import dev.muster.protocol.run.FirstCause;
+import dev.muster.protocol.run.Outlook;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Recovery;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFixtures;
 import dev.muster.protocol.run.RunState;
+import dev.muster.protocol.run.Standing;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.util.List;
@@ -28,15 +31,16 @@ import org.junit.jupiter.api.Test;
 class ConsoleTest {
   @Test
   void givenARunningJob_whenRendered_thenOneLineSaysItAll() {
-    assertThat(ProgressLine.text(progress(RunState.RUNNING, ""), 60, 30))
+    assertThat(ProgressLine.text(progress(RunState.RUNNING, "")))
         .isEqualTo(
             "step 120/300  loss 2.3142  52.1k tokens/s  generation 2  workers 4/4+1  left 6:00");
-    assertThat(ProgressLine.text(progress(RunState.RECOVERING, "rank 2 lost"), 60, 0))
+    assertThat(ProgressLine.text(progress(RunState.RECOVERING, "rank 2 lost")))
         .isEqualTo(
-            "step 120/300  loss 2.3142  52.1k tokens/s  generation 2  workers 4/4+1  recovering:"
+            "step 120/300  loss 2.3142 (4 s ago)  generation 2  workers 4/4+1  recovering for 3 s:"
                 + " rank 2 lost");
     assertThat(ProgressLine.plainCommand(progress(RunState.RUNNING, ""), 187))
-        .isEqualTo("running 3:07  step 120/300  loss 2.3142  generation 2  workers 4/4");
+        .isEqualTo(
+            "running 3:07  step 120/300  loss 2.3142  52.1k tokens/s  generation 2  workers 4/4");
   }
 
   @Test
@@ -110,7 +114,7 @@ class ConsoleTest {
             null,
             recoveries,
             0);
-    assertThat(String.join("\n", Summary.lines(result, "runs/r1")))
+    assertThat(summary(result))
         .isEqualTo(
             """
             succeeded: all steps committed
@@ -119,7 +123,9 @@ class ConsoleTest {
               committed steps     300
               generations         3
               samples             9600, each used exactly once
-              redone steps        1
+              training loss       2.3142
+              redone steps        3
+              goodput             90.00 %
               recoveries          2 (times in ms)
               gen  kind      total  detect  decide  revoke  regroup   state  first step  redone  cause
                 2  spare        97     1.3     0.5     3.0       20      31          41       1  rank 2 (n0/2) lost: SIGKILL
@@ -137,7 +143,7 @@ class ConsoleTest {
     var result =
         RunFixtures.calmResult(
             RunState.SUCCEEDED, 0, "", 9, 3, 1, "ab", List.of(), null, null, recoveries, 0);
-    assertThat(String.join("\n", Summary.lines(result, "runs/r1")))
+    assertThat(summary(result))
         .contains("kind       total", "2  rollback     6.0", "3  restart      6.0");
   }
 
@@ -146,7 +152,10 @@ class ConsoleTest {
     var progress =
         RunFixtures.calmProgress(
             RunState.RUNNING, "", 2, 0, 0, Double.NaN, 0, "", 2, 2, 0, 0, 0, List.of());
-    assertThat(ProgressLine.text(progress, 1, 0)).startsWith("no step seen since the restart");
+    var standing = standing(Condition.RECOVERING);
+    assertThat(ProgressLine.text(progress.recorded(0, 0, standing)))
+        .startsWith("step 120")
+        .endsWith("recovering for 3 s");
   }
 
   @Test
@@ -189,14 +198,16 @@ class ConsoleTest {
             cause,
             List.of(),
             48);
-    assertThat(String.join("\n", Summary.lines(result, "runs/r1")))
+    assertThat(summary(result))
         .isEqualTo(
             """
             failed: more user errors than maxRestarts=3 (exit code 1)
               committed steps     49
               generations         4
               samples             1568, NOT exactly once: duplicates=2 missing=1
+              training loss       2.3142
               redone steps        3
+              goodput             90.00 %
               recoveries          none
               first cause         trainer threw IllegalStateException: loss is NaN (rank 1, worker n0/1, step 50)
                 java.lang.IllegalStateException: loss is NaN
@@ -239,7 +250,9 @@ class ConsoleTest {
             Map.of(),
             List.of(),
             null,
-            null);
+            null,
+            standing(Condition.TRAINING),
+            new Outlook(false, false, true, true, false, 112));
     var status =
         new Status(
             "r1",
@@ -258,12 +271,15 @@ class ConsoleTest {
     assertThat(String.join("\n", StatusTable.lines(status)))
         .isEqualTo(
             """
-            run r1  RUNNING  generation 2  step 120/300 (40.0 %)  left 6:10
+            run r1  TRAINING  generation 2  step 120/300 (40.0 %)  left 6:10
             loss 2.3142  52.1k tokens/s  workers 2/2 (at least 1)  spares 1
-            recoveries 1 (last 97 ms)  failures 1 infrastructure  user errors left 3
+            recoveries 1 (last 97 ms)  steps redone 3
+            failures 1 infrastructure  user errors left 3
             checkpoint step 100, 12 s ago
+            a failed rank costs about 8 steps, back to the snapshot of step 112
             slow  rank 1 (worker n0/2) is slow
             last failure  rank 1 (n0/1) lost: SIGKILL
+            goodput  90.00 %
 
             NODE         ST    SLOTS  RANKS        HEARTBEAT  NOTE
             n0           UN      3/3  0,1              0.4 s
@@ -297,6 +313,21 @@ class ConsoleTest {
 
   private static Progress progress(RunState state, String detail) {
     return RunFixtures.calmProgress(
-        state, detail, 2, 120, 300, 2.31421, 52_123, "tokens", 4, 4, 1, 1, 0, List.of());
+            state, detail, 2, 120, 300, 2.31421, 52_123, "tokens", 4, 4, 1, 1, 0, List.of())
+        .recorded(0, 1, standing(Condition.of(state)));
+  }
+
+  private static Standing standing(Condition condition) {
+    return new Standing(condition, 3, 120, 4, 2, 360, 2.31421, 0, 3, 0, 0.9);
+  }
+
+  private static String summary(Result result) {
+    var recorded =
+        result.with(
+            result.steps(),
+            result.samples(),
+            result.recoveries(),
+            standing(Condition.of(result.state())));
+    return String.join("\n", Summary.lines(recorded, "runs/r1"));
   }
 }

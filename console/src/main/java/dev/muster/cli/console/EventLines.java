@@ -6,6 +6,7 @@ import dev.muster.master.page.Words;
 import dev.muster.protocol.run.Anomaly;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.GroupFormed;
+import dev.muster.protocol.run.GroupStepped;
 import dev.muster.protocol.run.Recovery;
 import java.time.Instant;
 import java.time.ZoneId;
@@ -33,6 +34,8 @@ public final class EventLines {
       Set.of(
           "job.detail",
           "job.ending",
+          Event.RESUMED,
+          GroupStepped.TOPIC,
           "worker.launched",
           "worker.retired",
           "worker.finished",
@@ -79,7 +82,8 @@ public final class EventLines {
       return List.of();
     }
     if (!managed && REPEAT_RESTART.contains(event.topic())) {
-      return List.of();
+      boolean trainsAgain = event.fields().containsKey("scriptStep");
+      return trainsAgain ? List.of(line(event, EventText.of(event))) : List.of();
     }
     if (event.topic().startsWith(Anomaly.TOPIC)) {
       return anomaly(event);
@@ -91,6 +95,10 @@ public final class EventLines {
         yield failure(event);
       }
       case "node.lost" -> failure(event);
+      case "job.unpaused" -> {
+        trains(); // the next group is no restart after a failure
+        yield List.of(line(event, EventText.of(event)));
+      }
       case "generation.revoked" -> {
         revoked = revoked == null ? event : revoked;
         yield List.of();

@@ -1,5 +1,6 @@
 package dev.muster.cli.console;
 
+import dev.muster.master.page.Words;
 import java.util.Locale;
 
 /** Numbers as people read them; an unknown one (NaN) is {@code -}. */
@@ -8,21 +9,7 @@ public final class Figures {
 
   /** Three digits and a letter: 987, 12.3k, 4.56M. */
   public static String rate(double value) {
-    if (!Double.isFinite(value)) {
-      return "-";
-    }
-    if (value < 1e3) {
-      return digits(value);
-    }
-    return value < 1e6
-        ? digits(value / 1e3) + "k"
-        : value < 1e9 ? digits(value / 1e6) + "M" : digits(value / 1e9) + "G";
-  }
-
-  private static String digits(double value) {
-    return value < 10
-        ? format("%.2f", value)
-        : value < 100 ? format("%.1f", value) : format("%.0f", value);
+    return Double.isFinite(value) ? Words.rate(value) : "-";
   }
 
   public static String loss(double value) {

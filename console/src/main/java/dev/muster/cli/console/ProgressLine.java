@@ -1,9 +1,10 @@
 package dev.muster.cli.console;
 
 import dev.muster.master.page.EventText;
+import dev.muster.master.page.StandingText;
+import dev.muster.protocol.run.Condition;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.RunState;
-import java.util.Locale;
 import java.util.StringJoiner;
 
 /**
@@ -12,13 +13,8 @@ import java.util.StringJoiner;
 public final class ProgressLine {
   private ProgressLine() {}
 
-  /**
-   * For managed workers. Figures that are not known yet are left out.
-   *
-   * @param elapsedSeconds since the start of this command, for the estimate of what is left
-   * @param stepsDone committed since then
-   */
-  public static String text(Progress p, double elapsedSeconds, long stepsDone) {
+  /** For managed workers. Figures that are not known yet are left out. */
+  public static String text(Progress p) {
     if (starting(p)) {
       return start(p);
     }
@@ -27,18 +23,15 @@ public final class ProgressLine {
     if (!p.inDoubt().isEmpty()) {
       line.add("in doubt");
     }
-    loss(p, line);
-    if (p.unitsPerSecond() > 0) {
-      line.add(Figures.rate(p.unitsPerSecond()) + " " + p.unit() + "/s");
-    }
+    lossAndSpeed(p, line);
     line.add("generation " + p.generation());
     line.add(workers(p) + (p.spares() > 0 ? "+" + p.spares() : ""));
-    if (p.state() != RunState.RUNNING) {
+    if (isInterrupted(p)) {
       line.add(state(p));
     } else if (p.steps() > 0 && p.step() >= p.steps() && !p.detail().isEmpty()) {
       line.add(p.detail()); // what the end still waits for
-    } else if (stepsDone > 0 && p.step() < p.steps()) {
-      line.add("left " + Figures.duration(elapsedSeconds / stepsDone * (p.steps() - p.step())));
+    } else if (p.standing().remainingSeconds() > 0) {
+      line.add("left " + Figures.duration(p.standing().remainingSeconds()));
     }
     return line.toString();
   }
@@ -50,14 +43,14 @@ public final class ProgressLine {
     }
     var line = new StringJoiner("  ");
     line.add("running " + Figures.duration(elapsedSeconds));
-    if (p.step() > 0) {
+    if (p.standing().step() > 0) {
       line.add(step(p));
-      loss(p, line);
+      lossAndSpeed(p, line);
     }
     line.add("generation " + p.generation());
     line.add(workers(p));
     var remark = p.detail().replaceFirst("^running(; )?", "");
-    if (p.state() != RunState.RUNNING) {
+    if (isInterrupted(p)) {
       line.add(state(p));
     } else if (!remark.isEmpty()) {
       line.add(remark);
@@ -67,7 +60,8 @@ public final class ProgressLine {
 
   /** Whether the first group has yet to run, so that there are no figures to show. */
   public static boolean starting(Progress p) {
-    return p.state() == RunState.PENDING || p.state() == RunState.FORMING;
+    return (p.state() == RunState.PENDING || p.state() == RunState.FORMING)
+        && p.standing().condition() == Condition.STARTING;
   }
 
   /** What a start waits for, without its counts: a log gets one line for each such state. */
@@ -80,17 +74,30 @@ public final class ProgressLine {
   }
 
   private static String step(Progress p) {
-    if (p.step() == 0 && p.steps() <= 0) {
-      // A script may make steps without reporting them, and its count begins anew at a restart.
-      return p.generation() > 1 ? "no step seen since the restart" : "no step seen";
+    long step = p.standing().step();
+    if (step == 0 && p.steps() <= 0) {
+      return "no step seen"; // a script may make steps without reporting them
     }
-    return "step " + p.step() + (p.steps() > 0 ? "/" + p.steps() : "");
+    return "step " + step + (p.steps() > 0 ? "/" + p.steps() : "");
   }
 
-  private static void loss(Progress p, StringJoiner line) {
-    if (Double.isFinite(p.loss())) {
-      line.add("loss " + Figures.loss(p.loss()));
+  private static void lossAndSpeed(Progress p, StringJoiner line) {
+    var now = p.standing();
+    if (Double.isFinite(now.loss()) || now.notFiniteSince() > 0) {
+      line.add("loss " + StandingText.loss(now));
     }
+    var speed = StandingText.speed(now, p.unitsPerSecond(), p.unit());
+    if (!speed.isEmpty()) {
+      line.add(speed);
+    }
+  }
+
+  private static boolean isInterrupted(Progress p) {
+    return switch (p.standing().condition()) {
+      case TRAINING, RUNNING -> false;
+      case ENDING -> p.state() != RunState.RUNNING;
+      default -> true;
+    };
   }
 
   private static String workers(Progress p) {
@@ -98,8 +105,9 @@ public final class ProgressLine {
   }
 
   private static String state(Progress p) {
-    return p.state().name().toLowerCase(Locale.ROOT)
-        + (p.detail().isEmpty() || p.state().terminal() ? "" : ": " + EventText.detail(p.detail()));
+    boolean explains = p.state() != RunState.RUNNING && !p.state().terminal();
+    return StandingText.condition(p.standing())
+        + (explains && !p.detail().isEmpty() ? ": " + EventText.detail(p.detail()) : "");
   }
 
   /** Cut to what fits one terminal line; a longer one would wrap and could not be replaced. */

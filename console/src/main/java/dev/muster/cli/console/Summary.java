@@ -2,6 +2,8 @@ package dev.muster.cli.console;
 
 import dev.muster.master.page.AnomalyText;
 import dev.muster.master.page.OverheadText;
+import dev.muster.master.page.StandingText;
+import dev.muster.master.page.Words;
 import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.FirstCause;
 import dev.muster.protocol.run.Overhead;
@@ -63,9 +65,13 @@ public final class Summary {
     if (managed) {
       lines.add("  generations         " + result.generations());
       samples(result, lines);
-      recoveries(result.recoveries(), lines);
-    } else {
+    }
+    totals(result, lines);
+    if (!managed && result.recoveries().isEmpty() && Double.isNaN(result.standing().goodput())) {
+      // The result of an earlier release lists no recovery of a command.
       lines.add("  restarts            " + Math.max(0, result.generations() - 1));
+    } else {
+      recoveries(result.recoveries(), managed, lines);
     }
     overhead(result.overhead(), lines);
     anomalies(result, lines);
@@ -95,19 +101,33 @@ public final class Summary {
                 + " missing="
                 + samples.missing();
     lines.add("  samples             " + samples.delivered() + ", " + verdict);
-    lines.add("  redone steps        " + samples.redoneSteps());
   }
 
-  private static void recoveries(List<Recovery> recoveries, List<String> lines) {
+  private static void totals(Result result, List<String> lines) {
+    var end = result.standing();
+    if (end.step() == 0 || Double.isNaN(end.goodput())) {
+      return; // no step was seen, or an earlier release has kept no record
+    }
+    if (Double.isFinite(end.loss()) && end.loss() != result.finalLoss()
+        || end.notFiniteSince() > 0) {
+      lines.add("  training loss       " + StandingText.loss(end));
+    }
+    lines.add("  redone steps        " + StandingText.redone(end));
+    lines.add("  goodput             " + Words.percent(end.goodput()));
+  }
+
+  private static void recoveries(List<Recovery> recoveries, boolean managed, List<String> lines) {
+    var label = managed ? "  recoveries          " : "  restarts            ";
     if (recoveries.isEmpty()) {
-      lines.add("  recoveries          none");
+      lines.add(label + (managed ? "none" : "0"));
       return;
     }
     int shown = Math.min(RECOVERIES_SHOWN, recoveries.size());
     int width = recoveries.stream().mapToInt(r -> kind(r).length()).reduce(KIND_WIDTH, Math::max);
     lines.add(
-        "  recoveries          %d (times in ms)%s"
+        "%s%d (times in ms)%s"
             .formatted(
+                label,
                 recoveries.size(),
                 shown == recoveries.size()
                     ? ""

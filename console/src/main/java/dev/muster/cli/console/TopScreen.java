@@ -1,9 +1,9 @@
 package dev.muster.cli.console;
 
 import dev.muster.cli.console.AlternateScreen.Size;
+import dev.muster.master.console.Offer;
 import dev.muster.master.console.RunView;
 import dev.muster.master.jmx.JobMXBean;
-import dev.muster.master.jmx.JobStatus;
 import dev.muster.master.page.AnomalyText;
 import dev.muster.master.page.EventText;
 import dev.muster.master.page.PlainText;
@@ -87,21 +87,19 @@ public final class TopScreen {
         return Optional.ofNullable(before);
       }
       case SAVE -> {
-        return Optional.of(new Order("checkpoint", ""));
+        return offered(view, "save");
       }
       case STACK -> {
         return stack(view);
       }
       case PAUSE -> {
-        boolean paused = view.job() != null && view.job().stateDetail().startsWith("paused");
-        if (paused) {
-          return Optional.of(new Order("resume", ""));
-        }
-        ask(new Order("pause", ""), "Pause the run after the current step?");
+        return offered(view, "pause|resume");
       }
       case KILL -> kill(view);
       case DRAIN -> drain(view);
-      case STOP -> ask(new Order("stop", ""), "Stop the run at its next step?");
+      case STOP -> {
+        return offered(view, "stop");
+      }
       case QUIT -> {
         left = before == null && text.isEmpty();
         text = List.of();
@@ -111,9 +109,22 @@ public final class TopScreen {
     return Optional.empty();
   }
 
-  private void ask(Order order, String question) {
-    asked = order;
-    said = question + " y: yes";
+  /** Returns the order if it needs no confirmation. */
+  private Optional<Order> offered(RunView view, String acts) {
+    var offer = Offer.ofRun(view).stream().filter(each -> each.act().matches(acts)).findAny();
+    if (offer.isPresent() && offer.get().question().isEmpty()) {
+      return Optional.of(new Order(offer.get().act(), ""));
+    }
+    ask(offer, "");
+    return Optional.empty();
+  }
+
+  private void ask(Optional<Offer> offer, String cost) {
+    asked = offer.map(each -> new Order(each.act(), each.target())).orElse(null);
+    said =
+        offer
+            .map(each -> "y: yes. " + each.question() + cost)
+            .orElse("That is not possible for this run now.");
   }
 
   private Optional<JobMXBean.RankRow> rank(RunView view) {
@@ -130,11 +141,7 @@ public final class TopScreen {
   }
 
   private void kill(RunView view) {
-    rank(view)
-        .ifPresent(rank ->
-            ask(
-                new Order("replace", rank.worker()),
-                "Kill rank " + rank.rank() + ", worker " + plain(rank.worker()) + "?"));
+    rank(view).ifPresent(rank -> ask(Offer.ofRank(view, rank), " " + Offer.costOfRank(view)));
   }
 
   private void drain(RunView view) {
@@ -142,8 +149,9 @@ public final class TopScreen {
       said = "Select a node first (Tab).";
       return;
     }
-    var node = view.nodes().get(Math.max(0, chosen)).node();
-    ask(new Order("drain", node), "Drain node " + plain(node) + "?");
+    var node = view.nodes().get(Math.max(0, chosen));
+    boolean isUp = view.job() != null && node.state().startsWith("U");
+    ask(isUp ? Optional.of(Offer.ofNode(view, node, Offer.upSlots(view))) : Optional.empty(), "");
   }
 
   /** At most as many as there are rows, none longer than there are columns. */
@@ -180,38 +188,8 @@ public final class TopScreen {
       lines.add("run " + view.run() + "  no job yet");
       return;
     }
-    lines.add(
-        "run %s  %s  generation %d  step %s  left %s"
-            .formatted(
-                view.run(),
-                AnomalyText.state(job.state(), job.inDoubt()),
-                job.generation(),
-                steps(job),
-                remaining(job)));
-    lines.add(
-        job.slowRank().isEmpty() ? EventText.detail(job.stateDetail()) : "slow: " + job.slowRank());
-    lines.add(
-        "loss %s  %s %s/s  workers %d/%d  spares %d  recoveries %d%s"
-            .formatted(
-                Figures.loss(job.loss()),
-                Figures.rate(job.unitsPerSecond()),
-                job.unit(),
-                job.worldSize(),
-                job.maxWorldSize(),
-                job.spares(),
-                job.recoveries(),
-                job.recoveries() > 0
-                    ? ", last " + Figures.ms(job.lastRecoverySeconds() * 1e3) + " ms"
-                    : ""));
+    lines.addAll(JobLines.of(view.run(), job));
     lines.add("time  " + time(view));
-    lines.add(
-        job.checkpointStep() > 0
-            ? "checkpoint step %d, %s ago"
-                .formatted(job.checkpointStep(), Figures.duration(job.checkpointAgeSeconds()))
-            : "no checkpoint yet");
-    if (job.lastFailure() != null) {
-      lines.add("last failure  " + job.lastFailure().text());
-    }
     if (!job.inDoubt().isEmpty()) {
       lines.add("in doubt  " + job.inDoubt().getLast());
     }
@@ -221,14 +199,6 @@ public final class TopScreen {
           .limit(ANOMALY_LINES_MAX)
           .forEach(line -> lines.add("  " + line));
     }
-  }
-
-  private static String steps(JobStatus job) {
-    return job.totalSteps() > 0 ? job.step() + "/" + job.totalSteps() : "" + job.step();
-  }
-
-  private static String remaining(JobStatus job) {
-    return job.totalSteps() > 0 ? Figures.duration(job.etaSeconds()) : "-";
   }
 
   /** Productive first, then what cost most. */
@@ -243,12 +213,7 @@ public final class TopScreen {
             .limit(LOSSES_MAX)
             .map(one -> share(one.getKey(), one.getValue(), view))
             .collect(Collectors.joining("  "));
-    var goodput =
-        view.goodput() > 0 ? Figures.format("goodput %.1f %%: ", 100 * view.goodput()) : "";
-    return goodput
-        + share("productive", view.slotSeconds().getOrDefault("productive", 0.0), view)
-        + "  "
-        + lost;
+    return share("goodput", view.slotSeconds().getOrDefault("productive", 0.0), view) + "  " + lost;
   }
 
   private static String share(String name, double seconds, RunView view) {

@@ -3,6 +3,7 @@ package dev.muster.master.account;
 import java.math.BigDecimal;
 import java.math.BigInteger;
 import java.math.MathContext;
+import java.util.List;
 import java.util.Map;
 import java.util.StringJoiner;
 import java.util.TreeMap;
@@ -15,6 +16,14 @@ import java.util.TreeMap;
  */
 public record Account(BigInteger allocated, Map<TimeClass, BigInteger> gpuNs) {
   private static final BigDecimal NS_PER_HOUR = new BigDecimal("3.6e12");
+  private static final List<TimeClass> UNGROUPED =
+      List.of(
+          TimeClass.START,
+          TimeClass.IDLE,
+          TimeClass.WAIT,
+          TimeClass.DOWN,
+          TimeClass.PAUSED,
+          TimeClass.OVER);
 
   public Account {
     gpuNs = new TreeMap<>(gpuNs);
@@ -25,15 +34,33 @@ public record Account(BigInteger allocated, Map<TimeClass, BigInteger> gpuNs) {
     this(BigInteger.valueOf(gpus).multiply(BigInteger.valueOf(elapsedNs)), gpuNs);
   }
 
-  /** Returns the account with this much of its productive time counted as overhead. */
-  public Account withOverhead(BigInteger overheadNs) {
-    if (overheadNs.signum() == 0) {
+  /** Returns the account with this much of its productive time in another class. */
+  public Account withProductiveAs(TimeClass other, BigInteger ns) {
+    if (ns.signum() == 0) {
       return this;
     }
     var classes = new TreeMap<>(gpuNs);
-    classes.put(TimeClass.PRODUCTIVE, of(TimeClass.PRODUCTIVE).subtract(overheadNs));
-    classes.put(TimeClass.OVERHEAD, overheadNs);
+    classes.merge(TimeClass.PRODUCTIVE, ns.negate(), BigInteger::add);
+    classes.merge(other, ns, BigInteger::add);
     return new Account(allocated, classes);
+  }
+
+  /**
+   * Returns the account without this much time of slots that were in no group. Their classes are
+   * not known one by one, so the time is taken from the spares, and the rest evenly.
+   */
+  Account withoutUngrouped(BigInteger ns) {
+    var classes = new TreeMap<>(gpuNs);
+    var ofSpares = ns.min(of(TimeClass.SPARE));
+    classes.put(TimeClass.SPARE, of(TimeClass.SPARE).subtract(ofSpares));
+    var others = UNGROUPED.stream().map(this::of).reduce(BigInteger.ZERO, BigInteger::add);
+    var rest = ns.subtract(ofSpares).min(others);
+    if (rest.signum() > 0) {
+      for (var some : UNGROUPED) {
+        classes.put(some, of(some).subtract(of(some).multiply(rest).divide(others)));
+      }
+    }
+    return new Account(classes.values().stream().reduce(BigInteger.ZERO, BigInteger::add), classes);
   }
 
   public BigInteger sum() {

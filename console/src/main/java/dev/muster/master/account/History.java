@@ -1,5 +1,6 @@
 package dev.muster.master.account;
 
+import dev.muster.master.account.FleetListener.Trained;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.run.Result;
 import java.util.ArrayList;
@@ -217,20 +218,24 @@ public class History implements FleetListener {
     sinceNs = restored;
   }
 
-  /** Nobody was there who could say what the job did until now. */
-  void skipTo(long nowNs) {
+  /** The group that trains has done something else in this time. */
+  void interrupt(Band gap) {
+    if (current == TimeClass.PRODUCTIVE && gap.toNs() > Math.max(sinceNs, gap.fromNs())) {
+      close(gap.fromNs());
+      bands.add(new Band(sinceNs, gap.toNs(), gap.what()));
+      sinceNs = gap.toNs();
+    }
+  }
+
+  /** Nobody was there who could say what the job did between these two moments. */
+  void skip(long fromNs, long nowNs) {
+    close(fromNs);
     current = TimeClass.WAIT;
     sinceNs = nowNs;
   }
 
-  /** The job goes on after its end. */
-  void reopened(long nowNs) {
-    current = TimeClass.WAIT;
-    sinceNs = nowNs;
-  }
-
-  /** A copy that has ended now; this one goes on. */
-  History until(long nowNs) {
+  /** A copy that ends with this time without a step, which may be empty; this one goes on. */
+  History until(Band gap) {
     var copy = new History();
     copy.downSinceNs = downSinceNs.clone();
     copy.events.addAll(events);
@@ -242,7 +247,8 @@ public class History implements FleetListener {
     copy.newest = newest;
     copy.openedNs = openedNs;
     copy.masterDownNs = masterDownNs;
-    copy.end(nowNs);
+    copy.interrupt(gap);
+    copy.end(gap.toNs());
     return copy;
   }
 

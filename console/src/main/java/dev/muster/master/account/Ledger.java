@@ -1,5 +1,6 @@
 package dev.muster.master.account;
 
+import dev.muster.master.account.FleetListener.Trained;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.run.Result;
 import java.math.BigInteger;
@@ -29,14 +30,12 @@ public class Ledger implements FleetListener {
   private final int slots;
   private final GpuTime[] booked = new GpuTime[TimeClass.values().length];
   private final GpuTime allocated = new GpuTime();
-  private final GpuTime standbyWithoutGpu = new GpuTime();
   private final KeptSteps kept = new KeptSteps();
   private final Phase phase = new Phase();
   private long bookedUntilNs;
   private long down;
   private long starting;
   private long spares;
-  private long sparesWithoutGpu;
   private long bound; // in a group, the newest or one that is gone
   private long members; // of the group that trains, 0: none does
   private long training; // its generation
@@ -64,7 +63,7 @@ public class Ledger implements FleetListener {
   }
 
   /** Books what passed since the last change. */
-  private void advance(long nowNs) {
+  void advance(long nowNs) {
     long ns = nowNs - bookedUntilNs;
     if (ns == 0) {
       return;
@@ -76,9 +75,12 @@ public class Ledger implements FleetListener {
       return;
     }
     book(TimeClass.DOWN, down, ns);
+    if (members == 0 && phase.timeClass() == TimeClass.PAUSED) {
+      book(TimeClass.PAUSED, gpus - down, ns);
+      return;
+    }
     book(TimeClass.START, starting, ns);
     book(phase.waiting() ? TimeClass.WAIT : TimeClass.SPARE, spares, ns);
-    standbyWithoutGpu.add(phase.waiting() ? 0 : sparesWithoutGpu, ns);
     book(members > 0 ? TimeClass.PRODUCTIVE : phase.timeClass(), members > 0 ? members : bound, ns);
     book(TimeClass.STRANDED, members > 0 ? bound - members : 0, ns);
     book(TimeClass.IDLE, gpus - down - starting - spares - bound, ns);
@@ -144,17 +146,6 @@ public class Ledger implements FleetListener {
    */
   void reclassify(TimeClass from, TimeClass to, long count, long ns) {
     move(from, to, count, ns);
-  }
-
-  /** Changes the number of spares that keep no GPU from working. */
-  void addSparesWithoutGpu(long nowNs, int count) {
-    advance(nowNs);
-    sparesWithoutGpu += count;
-  }
-
-  /** Returns their part of {@link TimeClass#SPARE} so far. */
-  BigInteger standbyWithoutGpu() {
-    return standbyWithoutGpu.value();
   }
 
   /** The job goes on after its end. */

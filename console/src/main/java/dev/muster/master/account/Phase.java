@@ -1,6 +1,7 @@
 package dev.muster.master.account;
 
 import dev.muster.protocol.core.Observation;
+import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.JobDetail.Doing;
 
 /**
@@ -20,10 +21,11 @@ public final class Phase {
   private TimeClass current = TimeClass.WAIT;
   private boolean ended; // the master has ended the group, which may still train
   private boolean trains;
+  private boolean paused;
 
   /** The phase, also the one before while a group trains. */
   public TimeClass timeClass() {
-    return current;
+    return paused ? TimeClass.PAUSED : current;
   }
 
   public boolean training() {
@@ -64,6 +66,12 @@ public final class Phase {
     switch (observation.topic()) {
       case "generation.revoked" -> endedByMaster();
       case "generation.formed" -> formed();
+      case "job.paused" -> paused = true;
+      case "job.unpaused" -> paused = false;
+      case Event.RESUMED -> {
+        paused = false;
+        current = TimeClass.WAIT;
+      }
       default -> {
         if (!trains && Doing.WAITING.in(observation)) {
           current = TimeClass.WAIT;
@@ -81,6 +89,7 @@ public final class Phase {
 
   private void formed() {
     ended = false;
+    paused = false;
     current = TimeClass.REGROUP;
   }
 }

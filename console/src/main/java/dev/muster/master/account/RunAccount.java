@@ -3,7 +3,9 @@ package dev.muster.master.account;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.GroupFormed;
+import dev.muster.protocol.run.GroupStepped;
 import dev.muster.protocol.run.JobDetail.Doing;
+import dev.muster.protocol.run.Recovery;
 import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.run.Sample;
 import java.math.BigDecimal;
@@ -27,68 +29,20 @@ public final class RunAccount {
 
   private final Ledger ledger = new Ledger();
   private final History history = new History();
-  private final Map<String, Host> hosts = new HashMap<>();
+  private final Map<String, HostSlots> hosts = new HashMap<>();
   private final List<String> names = new ArrayList<>();
   private final Map<String, Worker> workers = new HashMap<>();
   private final Map<String, String> losses = new HashMap<>(); // of workers, until they are charged
-  private final Training training = new Training();
+  private final GroupTime groups = new GroupTime(ledger, history);
   private long beginEpochMillis = -1;
   private long nowNs;
   private long generation;
-  private boolean commands; // the job runs plain commands, which report no steps
-  private long startStep;
-  private long formedNs;
   private boolean over;
   private double overheadShare; // as the current master has measured it
   private BigInteger earlierStepsNs = BigInteger.ZERO; // under earlier masters
   private BigInteger earlierOverheadNs = BigInteger.ZERO;
 
-  private static final class Host {
-    final int index;
-    int slots;
-    int workers;
-    int spares;
-    int members;
-    boolean down;
-    boolean leaves;
-
-    Host(int index) {
-      this.index = index;
-    }
-
-    /** A spare beside ranks waits for one of their GPUs. Without ranks, the node stands idle. */
-    int sparesWithoutGpu() {
-      return members > 0 ? spares : 0;
-    }
-  }
-
-  private record Worker(Host host, long condition) {}
-
-  /** The group that trains, or trained last. */
-  private static final class Training {
-    long sinceNs;
-    long startStep;
-    long step; // newest known
-    long steppedNs; // when it was committed
-    long members;
-    long stoppedNs;
-    long inFlightNs; // on the step that did not commit
-
-    /**
-     * Records that a newer step was committed by {@code byNs}, at an unknown time. Assumes the pace
-     * of the earlier steps, but a commit at least half a step ago.
-     */
-    void committed(long newer, long byNs) {
-      if (newer <= step) {
-        return;
-      }
-      long known = step - startStep;
-      long latestNs = byNs - (byNs - sinceNs) / (2 * (newer - startStep) + 1);
-      double paceNs = known > 0 ? (double) (steppedNs - sinceNs) / known : Double.MAX_VALUE;
-      steppedNs = (long) Math.clamp(steppedNs + paceNs * (newer - step), sinceNs, latestNs);
-      step = newer;
-    }
-  }
+  private record Worker(HostSlots host, long condition) {}
 
   /** When its first line was written; -1 before it. */
   public long beginEpochMillis() {
@@ -107,8 +61,8 @@ public final class RunAccount {
 
   /** Until the last line. */
   public Account account() {
-    var booked = ledger.account(nowNs);
-    return booked.withOverhead(overheadIn(booked.of(TimeClass.PRODUCTIVE)));
+    var booked = groups.withGap(ledger.account(nowNs), nowNs);
+    return booked.withProductiveAs(TimeClass.OVERHEAD, overheadIn(booked.of(TimeClass.PRODUCTIVE)));
   }
 
   /** Only steps that were kept have overhead: the others are lost as a whole. */
@@ -118,16 +72,24 @@ public final class RunAccount {
     return earlierOverheadNs.add(ns).min(stepsNs).max(BigInteger.ZERO);
   }
 
-  /** Returns the productive share of the time, without spares that have no GPU; NaN at first. */
+  /** Returns the {@link #account} without the slots that have no GPU. */
+  public Account ofGpus() {
+    return account()
+        .withoutUngrouped(
+            hosts.values().stream()
+                .map(host -> BigInteger.valueOf(host.surplusNs(nowNs)))
+                .reduce(BigInteger.ZERO, BigInteger::add));
+  }
+
+  /** Returns the productive share of the GPUs' time; NaN at first. */
   public double goodput() {
-    var account = account();
-    var paidNs = account.allocated().subtract(ledger.standbyWithoutGpu());
-    return account.of(TimeClass.PRODUCTIVE).doubleValue() / paidNs.doubleValue();
+    var account = ofGpus();
+    return account.of(TimeClass.PRODUCTIVE).doubleValue() / account.allocated().doubleValue();
   }
 
   /** Until the last line. */
   public History history() {
-    return history.until(nowNs);
+    return history.until(groups.gap(nowNs));
   }
 
   private void at(long epochMillis) {
@@ -149,9 +111,9 @@ public final class RunAccount {
     if (sample.overhead() > 0) {
       overheadShare = sample.overhead();
     }
-    if (sample.step() > training.step && sample.generation() == generation) {
-      training.step = sample.step();
-      training.steppedNs = (sample.steppedEpochMillis() - beginEpochMillis) * MS;
+    if (sample.generation() == generation) {
+      long steppedNs = (sample.steppedEpochMillis() - beginEpochMillis) * MS;
+      groups.sampled(sample.step(), steppedNs, sample.waitsForStep(), nowNs);
     }
     if (sample.state() == RunState.DRAINING) {
       over();
@@ -162,26 +124,29 @@ public final class RunAccount {
   public void event(Event event) {
     long beforeNs = nowNs;
     at(event.atEpochMillis());
-    var fields = event.fields();
     switch (event.topic()) {
-      case "master.resumed", "job.reopened" -> resumed(event, beforeNs);
-      case "node.registered" -> registered(text(fields, "node"), fields);
-      case "node.draining" -> host(text(fields, "node")).leaves = true;
+      case "master.resumed" -> masterReplaced(beforeNs);
+      case Event.RESUMED, "job.reopened" -> resumed(beforeNs);
+      case "job.paused", "job.unpaused" -> heard(event);
+      case "worker.finished" -> groups.exited(event.number("step", 0), true, nowNs);
+      case GroupStepped.TOPIC -> groups.stepped(event.number("step", 0), nowNs);
+      case "node.registered" -> registered(event);
+      case "node.draining" -> host(event.field("node")).leaves = true;
       case "node.left" -> {
-        host(text(fields, "node")).leaves = true;
-        lost(host(text(fields, "node")), event.text());
+        host(event.field("node")).leaves = true;
+        lost(host(event.field("node")), event.text());
       }
-      case "node.lost" -> lost(host(text(fields, "node")), event.text());
-      case "worker.launched" -> launched(text(fields, "worker"), host(text(fields, "node")));
+      case "node.lost" -> lost(host(event.field("node")), event.text());
+      case "worker.launched" -> launched(event.field("worker"), host(event.field("node")));
       case "worker.exited", "worker.hung", "worker.late" -> gone(event);
-      case "worker.retired" -> retired(text(fields, "worker"));
-      case "failure.charged" -> charged(text(fields, "worker"), event.text());
+      case "worker.retired" -> retired(event.field("worker"));
+      case "failure.charged" -> charged(event.field("worker"), event.text());
       case "generation.formed" -> formed(event);
       case "generation.revoked" -> {
         stop();
         heard(event);
       }
-      case "recovery.done" -> recovered(fields);
+      case "recovery.done" -> groups.recovered(event);
       case "job.ending" -> over();
       case "job.detail" -> doing(event);
       default -> {} // says nothing of where time goes
@@ -196,10 +161,10 @@ public final class RunAccount {
 
   // ---- nodes
 
-  private Host host(String name) {
+  private HostSlots host(String name) {
     var host = hosts.get(name);
     if (host == null) {
-      host = new Host(names.size());
+      host = new HostSlots(names.size());
       names.add(name);
       hosts.put(name, host);
       history.joined();
@@ -207,26 +172,30 @@ public final class RunAccount {
     return host;
   }
 
-  private void registered(String name, Map<String, Object> fields) {
-    var host = host(name);
-    if (number(fields, "workers") == 0) {
+  private void registered(Event event) {
+    var host = host(event.field("node"));
+    if (event.number("workers", 0) == 0) {
       endAll(host); // it has none any more
     }
+    up(host);
+    host.leaves = false;
+    resize(host, Math.max((int) event.number("slots", 0), host.workers));
+  }
+
+  private void up(HostSlots host) {
     if (host.down) {
-      ledger.up(nowNs, host.slots);
+      ledger.up(nowNs, host.slots());
       history.hostUp(nowNs, host.index);
       host.down = false;
     }
-    host.leaves = false;
-    resize(host, Math.max((int) number(fields, "slots"), host.workers));
   }
 
-  private void resize(Host host, int slots) {
-    ledger.allocate(nowNs, slots - host.slots);
-    host.slots = slots;
+  private void resize(HostSlots host, int slots) {
+    ledger.allocate(nowNs, slots - host.slots());
+    host.resize(slots, nowNs);
   }
 
-  private void lost(Host host, String text) {
+  private void lost(HostSlots host, String text) {
     if (host.down) {
       return;
     }
@@ -238,12 +207,12 @@ public final class RunAccount {
     if (!over) {
       history.struck(nowNs, List.of(host.index), text);
     }
-    ledger.down(nowNs, host.slots);
+    ledger.down(nowNs, host.slots());
     history.hostDown(nowNs, host.index);
     host.down = true;
   }
 
-  private void endAll(Host host) {
+  private void endAll(HostSlots host) {
     workers.entrySet().stream()
         .filter(worker -> worker.getValue().host() == host)
         .map(Map.Entry::getKey)
@@ -253,12 +222,12 @@ public final class RunAccount {
 
   // ---- workers
 
-  private void launched(String worker, Host host) {
+  private void launched(String worker, HostSlots host) {
     if (workers.containsKey(worker)) {
       return;
     }
     host.workers++;
-    if (host.workers > host.slots) {
+    if (host.workers > host.slots()) {
       resize(host, host.workers); // one more than it has said
     }
     ledger.launched(nowNs, host.index);
@@ -299,23 +268,17 @@ public final class RunAccount {
   }
 
   private void count(Worker worker, int change) {
-    var host = worker.host();
-    int before = host.sparesWithoutGpu();
-    host.spares += worker.condition() == FleetListener.SPARE ? change : 0;
-    host.members += worker.condition() > FleetListener.SPARE ? change : 0;
-    ledger.addSparesWithoutGpu(nowNs, host.sparesWithoutGpu() - before);
+    worker.host().addMembers(worker.condition() > FleetListener.SPARE ? change : 0);
   }
 
   private void gone(Event event) {
-    var name = text(event.fields(), "worker");
+    var name = event.field("worker");
     var worker = workers.get(name);
     if (worker == null) {
       return;
     }
     if (worker.condition() == generation) {
-      if (ledger.members() > 0) {
-        training.committed(number(event.fields(), "step"), nowNs);
-      }
+      groups.exited(event.number("step", 0), false, nowNs);
     }
     losses.put(name, event.text());
     end(name);
@@ -352,36 +315,54 @@ public final class RunAccount {
 
   // ---- the job
 
-  private void resumed(Event event, long beforeNs) {
+  private void masterReplaced(long beforeNs) {
     if (nowNs - beforeNs > SILENCE_NS) {
-      final long laterNs = nowNs;
-      nowNs = beforeNs;
-      List.copyOf(workers.keySet()).forEach(this::end);
-      ledger.account(nowNs);
-      nowNs = laterNs;
-      ledger.skipTo(nowNs);
-      if (!over) {
-        history.skipTo(nowNs);
-      }
+      skipSince(beforeNs, () -> {});
     }
     var stepsNs = ledger.account(nowNs).of(TimeClass.PRODUCTIVE);
     earlierOverheadNs = overheadIn(stepsNs);
     earlierStepsNs = stepsNs;
-    if (over && event.topic().equals("job.reopened")) {
-      over = false;
-      ledger.reopened(nowNs);
-      history.reopened(nowNs);
-    }
+  }
+
+  /** The run's nodes have gone with its former command, and others may come. */
+  private void resumed(long beforeNs) {
+    skipSince(beforeNs, () -> hosts.values().forEach(this::release));
+    over = false;
+    ledger.reopened(nowNs);
+    history.skip(nowNs, nowNs);
+    heard(new Event(0, Event.RESUMED, "", Map.of()));
+    masterReplaced(nowNs);
+  }
+
+  private void release(HostSlots host) {
+    up(host);
+    resize(host, 0);
+    host.forgetRanks(nowNs);
+  }
+
+  /** Ends all workers at that moment, and leaves out the time since. */
+  private void skipSince(long beforeNs, Runnable atThatMoment) {
+    final long laterNs = nowNs;
+    nowNs = beforeNs;
+    List.copyOf(workers.keySet()).forEach(this::end);
+    atThatMoment.run();
+    ledger.advance(nowNs);
+    nowNs = laterNs;
+    ledger.skipTo(nowNs);
+    hosts.values().forEach(host -> host.skip(beforeNs, laterNs));
+    history.skip(beforeNs, laterNs);
   }
 
   private void formed(Event event) {
     stop();
-    generation = number(event.fields(), "generation");
-    var group = GroupFormed.in(event);
-    group.ifPresent(next -> correct(next.startStep() + next.lostSteps()));
-    commands = group.isEmpty();
-    startStep = commands ? generation : group.get().startStep();
-    formedNs = nowNs;
+    if (over) { // a failure after the last step, or the record has no event of the new start
+      over = false;
+      ledger.reopened(nowNs);
+      history.skip(nowNs, nowNs);
+    }
+    generation = event.number("generation", 0);
+    var start = GroupFormed.in(event).filter(group -> group.lostSteps() != Recovery.UNKNOWN);
+    groups.formed(generation, start.stream().mapToLong(GroupFormed::startStep).findAny(), nowNs);
     var members =
         event.fields().get("members") instanceof List<?> list
             ? list.stream().map(String::valueOf).toList()
@@ -390,16 +371,6 @@ public final class RunAccount {
     history.opened(nowNs, generation, members.size());
     members.forEach(this::enter);
     heard(event);
-  }
-
-  /** The group that trained last had committed this step: maybe more than was known then. */
-  private void correct(long committed) {
-    if (training.inFlightNs > 0 && committed > training.step) {
-      training.committed(committed, training.stoppedNs);
-      long lessNs = Math.max(0, training.inFlightNs - (training.stoppedNs - training.steppedNs));
-      ledger.reclassify(TimeClass.REDONE, TimeClass.PRODUCTIVE, training.members, lessNs);
-      training.inFlightNs -= lessNs;
-    }
   }
 
   private void doing(Event event) {
@@ -414,55 +385,13 @@ public final class RunAccount {
 
   private void train() {
     int members = (int) workers.values().stream().filter(w -> w.condition() == generation).count();
-    if (ledger.members() > 0 || members == 0 || generation == 0 || over) {
-      return;
+    if (ledger.members() == 0 && members > 0 && generation > 0 && !over) {
+      groups.trains(members, nowNs);
     }
-    ledger.opened(nowNs, generation, members); // none has ended since, or another group is formed
-    ledger.trains(nowNs, generation, startStep);
-    history.trains(nowNs, generation, startStep);
-    training.sinceNs = nowNs;
-    training.members = ledger.members();
-    training.startStep = startStep;
-    training.step = startStep;
-    training.steppedNs = nowNs;
   }
 
-  /** Whatever trains does not any more. */
   private void stop() {
-    if (ledger.members() == 0) {
-      return;
-    }
-    long trainedNs = nowNs - training.sinceNs;
-    boolean whole = over || commands; // no step was cut short
-    long steps = Math.max(whole ? 1 : 0, commands ? 0 : training.step - startStep);
-    training.stoppedNs = nowNs;
-    training.inFlightNs =
-        whole ? 0 : steps == 0 ? trainedNs : Math.clamp(nowNs - training.steppedNs, 0, trainedNs);
-    long stepNs = steps == 0 ? 0 : (trainedNs - training.inFlightNs) / steps;
-    var trained =
-        new FleetListener.Trained(startStep, startStep + steps, stepNs, trainedNs, trainedNs, 0);
-    ledger.stopped(nowNs, generation, trained);
-    history.stopped(nowNs, generation, trained);
-    ledger.revoked(nowNs, 0, generation); // who tells it knows it
-    history.revoked(nowNs, 0, generation);
-  }
-
-  /** The group trains, and its master tells what came before. */
-  private void recovered(Map<String, Object> fields) {
-    long detectNs = Math.min(ns(fields, "detectMs"), training.inFlightNs);
-    ledger.reclassify(TimeClass.REDONE, TimeClass.DETECT, training.members, detectNs);
-    training.inFlightNs = 0;
-    long members = ledger.members();
-    if (members == 0 || training.sinceNs < formedNs) {
-      return;
-    }
-    long joinsNs = training.sinceNs - formedNs;
-    long firstStepNs = Math.min(ns(fields, "firstStepMs"), joinsNs);
-    long stateNs = Math.min(ns(fields, "stateMs"), joinsNs - firstStepNs);
-    ledger.reclassify(TimeClass.REGROUP, TimeClass.RESTORE, members, stateNs);
-    ledger.reclassify(TimeClass.REGROUP, TimeClass.PRODUCTIVE, members, firstStepNs);
-    training.sinceNs -= firstStepNs;
-    history.began(training.sinceNs - stateNs, training.sinceNs);
+    groups.stop(over, nowNs);
   }
 
   /** What comes is no training. */
@@ -473,19 +402,5 @@ public final class RunAccount {
       ledger.finished(nowNs, null);
       history.over(nowNs);
     }
-  }
-
-  private static String text(Map<String, Object> fields, String name) {
-    return String.valueOf(fields.getOrDefault(name, ""));
-  }
-
-  private static long number(Map<String, Object> fields, String name) {
-    return fields.get(name) instanceof Number number ? number.longValue() : 0;
-  }
-
-  private static long ns(Map<String, Object> fields, String name) {
-    return fields.get(name) instanceof Number ms && Double.isFinite(ms.doubleValue())
-        ? Math.max(0, (long) (ms.doubleValue() * MS))
-        : 0;
   }
 }

@@ -21,7 +21,9 @@ public enum TimeClass {
   DOWN("node down or under repair"),
   UNFINISHED("last step, still unfinished"),
   OVER("after the job ended"),
-  OVERHEAD("bookkeeping, checks and snapshots");
+  OVERHEAD("bookkeeping, checks and snapshots"),
+  PAUSED("paused by an operator"),
+  SCRIPT("the script makes no step");
 
   private final String meaning;
 

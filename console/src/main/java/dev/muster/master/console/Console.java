@@ -37,6 +37,7 @@ public final class Console implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(Console.class);
   private static final int TOKEN_BYTES = 32;
   private static final int BODY_BYTES_MAX = 1 << 16;
+  private static final int END_SECONDS = 8; // within the timeout of a relay
   private static final String HTML = "text/html; charset=utf-8";
   private static final String JSON = "application/json";
 
@@ -67,6 +68,9 @@ public final class Console implements AutoCloseable {
   public interface Published {
     /** The run as it stands; null before it has told anything. */
     Shown newest();
+
+    /** Waits for the run's result, and returns whether it has come. */
+    boolean awaitEnd(long seconds) throws InterruptedException;
   }
 
   /**
@@ -232,6 +236,7 @@ public final class Console implements AutoCloseable {
     }
     return switch (path) {
       case "/parts" -> parts(shown, exchange.getRequestURI().getQuery());
+      case "/end" -> end();
       case "/view.json" -> Answer.json(shown.view());
       case "/metrics" -> new Answer(200, Metrics.CONTENT_TYPE, Metrics.text(shown.view()));
       case "/output" -> output(exchange.getRequestURI().getRawQuery());
@@ -268,6 +273,8 @@ public final class Console implements AutoCloseable {
                 shown.title(),
                 "generation",
                 shown.view().job() == null ? 0 : shown.view().job().generation(),
+                "ended",
+                shown.view().result() != null,
                 "marks",
                 shown.marks(),
                 "parts",
@@ -276,8 +283,19 @@ public final class Console implements AutoCloseable {
     return answer;
   }
 
+  /** The master exits right after the run's end, so a page keeps this request open. */
+  private Answer end() throws IOException {
+    try {
+      return published.awaitEnd(END_SECONDS)
+          ? parts(published.newest(), null)
+          : Answer.json(Map.of("ended", false));
+    } catch (InterruptedException closing) {
+      return Answer.plain(503, "the master ends");
+    }
+  }
+
   private Answer output(String query) throws IOException {
-    return Answer.json(Map.of("text", outputs.of(query == null ? "" : query)));
+    return Answer.json(Map.of("text", outputs.of(query == null ? "" : query, logs)));
   }
 
   private Answer log(String query) {
@@ -309,7 +327,7 @@ public final class Console implements AutoCloseable {
 
   @Override
   public void close() {
-    server.stop(0);
+    server.stop(1); // seconds, for the last answers
     threads.shutdownNow();
   }
 }

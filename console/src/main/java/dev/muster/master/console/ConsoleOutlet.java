@@ -4,15 +4,15 @@ import dev.muster.master.jmx.MasterSnapshot;
 import dev.muster.master.jmx.MusterBeans;
 import dev.muster.master.jmx.Operator;
 import dev.muster.master.report.RunReport;
-import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
-import dev.muster.protocol.run.SampleLog;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.util.Optional;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -25,9 +25,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What a run shows of itself: {@code history.jsonl}, its page and its beans while it goes on,
- * {@code report.html} at its end. On a thread of its own, so nothing waits for it but the end of
- * the run, and that not for long; whatever fails here is logged and changes nothing else.
+ * What a run shows of its record: its page and its beans while it goes on, and {@code report.html}
+ * at its end. On a thread of its own, so nothing waits for it but the end of the run, and that not
+ * for long; whatever fails here is logged and changes nothing else.
  */
 public final class ConsoleOutlet implements RunReport.Outlet, Console.Published {
   private static final Logger LOG = LoggerFactory.getLogger(ConsoleOutlet.class);
@@ -36,10 +36,9 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
 
   private final RunFolder folder;
   private final Supplier<MasterSnapshot> master;
-  private final RunRecord record;
+  private final RecordKeeper keeper;
   private final PageFragmentCache kept = new PageFragmentCache();
-  private final HistorySampler sampler;
-  private final SampleLog history;
+  private final CountDownLatch ended = new CountDownLatch(1);
   private final ExecutorService own =
       Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("console").factory());
   private boolean broken; // told once
@@ -51,7 +50,7 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
 
   private record Drawn(long atNs, Console.Shown shown) {
     boolean fresh() {
-      return System.nanoTime() - atNs < FRESH_NS;
+      return shown.view().result() != null || System.nanoTime() - atNs < FRESH_NS;
     }
   }
 
@@ -62,24 +61,20 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
    */
   public ConsoleOutlet(
       RunFolder folder,
-      JobSpec job,
+      RecordKeeper keeper,
       Supplier<MasterSnapshot> master,
       Operator operator,
       Supplier<MusterBeans> beans) {
-    this(folder, job, master);
+    this(folder, keeper, master);
     this.makesBeans = beans;
     own.execute(() -> safely(() -> server = Console.open(folder, this, operator)));
   }
 
-  /** Goes on where a former master of this run has stopped. */
-  public ConsoleOutlet(RunFolder folder, JobSpec job, Supplier<MasterSnapshot> master) {
+  /** Writes only the report. */
+  public ConsoleOutlet(RunFolder folder, RecordKeeper keeper, Supplier<MasterSnapshot> master) {
     this.folder = folder;
     this.master = master;
-    this.record = new RunRecord(job);
-    this.history = new SampleLog(folder.history());
-    long nowEpochMillis = System.currentTimeMillis();
-    this.sampler = new HistorySampler(nowEpochMillis);
-    own.execute(() -> safely(() -> record.read(folder, nowEpochMillis)));
+    this.keeper = keeper;
   }
 
   private interface Work {
@@ -99,23 +94,13 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
 
   @Override
   public void event(Event event) {
-    own.execute(() ->
-        safely(() -> {
-          record.event(event);
-          withBeans(all -> all.event(event));
-        }));
+    own.execute(() -> safely(() -> withBeans(all -> all.event(event))));
   }
 
   @Override
   public void progress(Progress progress) {
     own.execute(() ->
         safely(() -> {
-          record.progress(progress);
-          var sample = sampler.progress(progress, record.progressedEpochMillis());
-          if (sample.isPresent()) {
-            record.sample(sample.get());
-            history.append(sample.get());
-          }
           long nowNs = System.nanoTime();
           if (beans == null || nowNs - beansNs >= FRESH_NS) {
             beansNs = nowNs;
@@ -132,7 +117,7 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
   private void tellBeans() {
     withBeans(all -> {
       all.publish(master.get());
-      all.publish(record.job());
+      Optional.ofNullable(keeper.look(RunRecord::job)).ifPresent(all::publish);
     });
   }
 
@@ -150,12 +135,16 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
     var page =
         own.submit(() ->
             safely(() -> {
-              record.result(result);
-              if (record.job() != null) {
-                tellBeans(); // all places end with the same figures
+              tellBeans(); // all places end with the same figures
+              var now = master.get();
+              if (drawn != null) { // someone has the page open
+                drawn = null;
+                draw();
               }
+              ended.countDown();
               RunFiles.writeText(
-                  folder.report(), RunPage.report(record, record.view(master.get()), folder));
+                  folder.report(),
+                  keeper.look(record -> RunPage.report(record, record.view(now), folder)));
             }));
     page.get(PAGE_SECONDS, TimeUnit.SECONDS);
   }
@@ -179,11 +168,24 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
   /** Once for all who have waited for it. */
   private Console.Shown draw() {
     if (drawn == null || !drawn.fresh()) {
-      var view = record.view(master.get());
-      var parts = RunPage.living(record, view, kept).parts();
-      drawn = new Drawn(System.nanoTime(), new Console.Shown(view, RunPage.title(view), parts));
+      var now = master.get();
+      var shown = keeper.look(record -> shown(record, record.view(now)));
+      drawn = new Drawn(System.nanoTime(), shown);
     }
     return drawn.shown();
+  }
+
+  private Console.Shown shown(RunRecord record, RunView view) {
+    var page =
+        view.result() == null
+            ? RunPage.living(record, view, kept)
+            : RunPage.ended(record, view, folder);
+    return new Console.Shown(view, RunPage.title(view), page.parts());
+  }
+
+  @Override
+  public boolean awaitEnd(long seconds) throws InterruptedException {
+    return ended.await(seconds, TimeUnit.SECONDS);
   }
 
   private void stopServing() throws IOException {

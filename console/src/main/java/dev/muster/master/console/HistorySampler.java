@@ -1,5 +1,6 @@
 package dev.muster.master.console;
 
+import dev.muster.protocol.run.Condition;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.run.Sample;
@@ -22,6 +23,7 @@ final class HistorySampler {
   private final Set<String> ready = new HashSet<>();
   private long lastEpochMillis;
   private RunState state;
+  private Condition condition;
   private long generation = -1;
 
   HistorySampler(long beganEpochMillis) {
@@ -38,11 +40,16 @@ final class HistorySampler {
     var fresh = workers.stream().filter(worker -> !ready.contains(worker)).toList();
     ready.retainAll(Set.copyOf(workers));
     ready.addAll(fresh);
-    boolean changed = !fresh.isEmpty() || now.state() != state || now.generation() != generation;
+    boolean changed =
+        !fresh.isEmpty()
+            || now.state() != state
+            || now.standing().condition() != condition
+            || now.generation() != generation;
     if (!changed && now.updatedEpochMillis() - lastEpochMillis < everyMillis(now)) {
       return Optional.empty();
     }
     state = now.state();
+    condition = now.standing().condition();
     generation = now.generation();
     lastEpochMillis = now.updatedEpochMillis();
     return Optional.of(sample(now, steppedEpochMillis, fresh));
@@ -63,6 +70,7 @@ final class HistorySampler {
         now.loss(),
         now.unitsPerSecond(),
         fresh,
-        now.overhead() == null ? 0 : now.overhead().total());
+        now.overhead() == null ? 0 : now.overhead().total(),
+        now.standing().condition() == Condition.WAITING_FOR_STEP);
   }
 }

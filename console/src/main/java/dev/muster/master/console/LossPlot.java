@@ -8,8 +8,6 @@ import java.util.Locale;
 
 /** Training loss by step, as a line. */
 final class LossPlot {
-  private static final double LEFT = 60;
-  private static final double WIDTH = 1030;
   private static final double TOP = 8;
   private static final double HEIGHT = 150;
 
@@ -28,40 +26,34 @@ final class LossPlot {
     double steps = Math.max(1, points.getLast().step() - first);
     var page = new Html();
     page.add(
-        "<svg class=\"wide\" viewBox=\"0 0 1110 {}\" role=\"img\" aria-label=\"Loss by step\">",
+        "<div class=\"plot\"><svg height=\"{}\" role=\"img\" aria-label=\"Loss by step\">",
         TOP + HEIGHT + 24);
     for (int i = 0; i <= 2; i++) {
       double y = TOP + HEIGHT * i / 2;
+      page.add("<line class=\"grid\" x2=\"100%\" y1=\"{}\" y2=\"{}\"/>", y, y);
       page.add(
-          "<line class=\"grid\" x1=\"{}\" x2=\"{}\" y1=\"{}\" y2=\"{}\"/>",
-          LEFT,
-          LEFT + WIDTH,
-          y,
-          y);
-      page.add(
-          "<text class=\"tick\" x=\"{}\" y=\"{}\" text-anchor=\"end\">{}</text>",
-          LEFT - 8,
+          "<text class=\"tick\" x=\"-8\" y=\"{}\" text-anchor=\"end\">{}</text>",
           y + 4,
           String.format(Locale.ROOT, "%.3g", high - range * i / 2));
     }
     var line = new StringBuilder();
     for (var point : points) {
-      line.append(Html.px(LEFT + WIDTH * (point.step() - first) / steps))
+      line.append(Html.px(1000 * (point.step() - first) / steps))
           .append(',')
-          .append(Html.px(TOP + HEIGHT * (high - point.loss()) / range))
+          .append(Html.px(HEIGHT * (high - point.loss()) / range))
           .append(' ');
     }
-    page.add("<polyline class=\"curve\" points=\"{}\"/>", line.toString().strip());
     page.add(
-        "<text class=\"tick\" x=\"{}\" y=\"{}\">step {}</text>",
-        LEFT,
-        TOP + HEIGHT + 17,
-        Words.count(first));
+        "<svg y=\"{}\" height=\"{}\" viewBox=\"0 0 1000 {}\" preserveAspectRatio=\"none\">"
+            + "<polyline class=\"curve\" points=\"{}\"/></svg>",
+        TOP,
+        HEIGHT,
+        HEIGHT,
+        line.toString().strip());
+    page.add("<text class=\"tick\" y=\"{}\">step {}</text>", TOP + HEIGHT + 17, Words.count(first));
     page.add(
-        "<text class=\"tick\" x=\"{}\" y=\"{}\" text-anchor=\"end\">{}</text>",
-        LEFT + WIDTH,
-        TOP + HEIGHT + 17,
-        Words.count(points.getLast().step()));
-    return page.raw("</svg>").toString();
+        "<text class=\"tick\" x=\"100%\" y=\"{}\" text-anchor=\"end\">{}</text>",
+        TOP + HEIGHT + 17, Words.count(points.getLast().step()));
+    return page.raw("</svg></div>").toString();
   }
 }

@@ -7,7 +7,11 @@ interface LostWorkerOutput {
   /** The page can ask for it. */
   LostWorkerOutput ASKED_FOR =
       (worker, page) ->
-          page.add(" <button data-act=\"output\" data-target=\"{}\">Last output</button>", worker);
+          page.add(
+              " <button data-act=\"output\" data-target=\"{}\" data-title=\"Last output of worker"
+                  + " {}\">Last output</button>",
+              worker,
+              worker);
 
   /**
    * Adds a worker's last output to the page.

@@ -4,6 +4,7 @@ import dev.muster.master.jmx.HostRow;
 import dev.muster.master.jmx.MasterRow;
 import dev.muster.master.jmx.MasterSnapshot;
 import dev.muster.protocol.run.Anomaly;
+import dev.muster.protocol.run.Condition;
 import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.run.Utilization;
 import java.util.Arrays;
@@ -49,6 +50,33 @@ record Metric(
                           Collectors.toMap(
                               RunState::name,
                               state -> state.name().equals(view.job().state()) ? 1.0 : 0.0))),
+          new Metric(
+              "muster_condition",
+              "gauge",
+              "1 for what the run is doing, 0 for the others.",
+              "condition",
+              view ->
+                  Arrays.stream(Condition.values())
+                      .collect(
+                          Collectors.toMap(
+                              Condition::name,
+                              each -> each == view.job().standing().condition() ? 1.0 : 0.0))),
+          gauge(
+              "muster_step_age_seconds",
+              "Time since the last step.",
+              v -> v.job().standing().stepAgeSeconds()),
+          gauge(
+              "muster_loss_not_finite_since_step",
+              "Step since which the loss is not finite; otherwise 0.",
+              v -> v.job().standing().notFiniteSince()),
+          gauge(
+              "muster_redone_steps",
+              "Committed steps that were given up, as far as they could be counted.",
+              v -> v.job().standing().stepsRedone()),
+          gauge(
+              "muster_uncounted_restarts",
+              "Restarts whose redone steps could not be counted.",
+              v -> v.job().standing().uncountedRestarts()),
           gauge("muster_generation", "Generation of the current group.", v -> v.job().generation()),
           gauge("muster_step", "Last committed step.", v -> v.job().step()),
           gauge(
@@ -58,7 +86,7 @@ record Metric(
           gauge(
               "muster_remaining_seconds",
               "Estimated time to the last step.",
-              v -> v.job().totalSteps() > 0 ? v.job().etaSeconds() : Double.NaN),
+              v -> v.job().etaSeconds()),
           gauge("muster_loss", "Last global training loss.", v -> v.job().loss()),
           new Metric(
               "muster_throughput",
@@ -94,8 +122,7 @@ record Metric(
           new Metric(
               "muster_losses_total",
               "counter",
-              "Workers and nodes lost since the master started, by cause: exit, hang, node or"
-                  + " start.",
+              "Workers and nodes lost, by cause: exit, hang, node or start.",
               "cause",
               view -> doubles(view.job().restartsByCause())),
           gauge(

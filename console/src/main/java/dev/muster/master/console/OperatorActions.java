@@ -8,10 +8,12 @@ import java.util.Map;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 
 /** What an operator can do to a run over its page. */
 final class OperatorActions {
   private static final int ANSWER_SECONDS = 10;
+  private static final long LOOK_NS = 200_000_000L;
   private static final String REASON = "requested by an operator";
 
   private final Console.Published published;
@@ -25,8 +27,9 @@ final class OperatorActions {
   /**
    * An order.
    *
-   * @param act {@code stop}, {@code checkpoint}, {@code pause}, {@code resume}, {@code replace},
-   *     {@code drain} or {@code reload}
+   * @param act {@code stop}, {@code checkpoint}, {@code save} (which also waits for the
+   *     checkpoint), {@code pause}, {@code resume}, {@code replace}, {@code drain} or {@code
+   *     reload}
    * @param target worker or node, where one is needed
    * @param generation that the operator looks at; what needs no target does not depend on it
    * @param arguments the new arguments for a reload; null keeps the current ones
@@ -53,7 +56,8 @@ final class OperatorActions {
         operator.stop("", job.generation(), REASON);
         yield new Answer(true, "The run stops at its next step.");
       }
-      case "checkpoint" -> asked(operator.checkpoint(REASON));
+      case "checkpoint" -> checkpoint();
+      case "save" -> save(job.checkpointStep());
       case "pause" -> asked(operator.pause(true, REASON));
       case "resume" -> asked(operator.pause(false, REASON));
       case "replace" -> replace(target, order.generation(), job.generation());
@@ -61,6 +65,27 @@ final class OperatorActions {
       case "reload" -> reload(order);
       default -> new Answer(false, "unknown: act=" + order.act());
     };
+  }
+
+  private Answer checkpoint() {
+    var answer = asked(operator.checkpoint(REASON));
+    var place = published.newest().view().checkpointPlace();
+    return answer.accepted() ? new Answer(true, answer.message() + "; place=" + place) : answer;
+  }
+
+  /** Only the checkpoint itself shows which step the nodes have agreed on. */
+  private Answer save(long before) {
+    long untilNs = System.nanoTime() + TimeUnit.SECONDS.toNanos(ANSWER_SECONDS);
+    var answer = checkpoint();
+    while (answer.accepted() && System.nanoTime() - untilNs < 0) {
+      var view = published.newest().view();
+      long step = view.job().checkpointStep();
+      if (step != before) {
+        return new Answer(true, "Step %d is saved in %s.".formatted(step, view.checkpointPlace()));
+      }
+      LockSupport.parkNanos(LOOK_NS);
+    }
+    return answer;
   }
 
   private static Answer asked(CompletionStage<Operator.Answer> master) {
@@ -77,7 +102,8 @@ final class OperatorActions {
 
   private Answer replace(String worker, long seen, long generation) {
     var job = published.newest().view().job();
-    if (job.ranks().stream().noneMatch(rank -> rank.worker().equals(worker))) {
+    var rank = job.ranks().stream().filter(each -> each.worker().equals(worker)).findAny();
+    if (rank.isEmpty()) {
       return new Answer(false, "no rank runs as worker " + worker + " now; refresh and try again");
     }
     if (seen != generation) {
@@ -86,7 +112,10 @@ final class OperatorActions {
           "you saw generation %d, it is %d now; refresh and try again".formatted(seen, generation));
     }
     operator.replace(WorkerId.parse(worker), REASON);
-    return new Answer(true, "Worker " + worker + " is killed; another worker takes its rank.");
+    return new Answer(
+        true,
+        "Rank %d (worker %s) is killed; another worker takes its rank."
+            .formatted(rank.get().rank(), worker));
   }
 
   private Answer reload(Order order) {

@@ -11,14 +11,14 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
 
-/** The end of what a worker has printed, where its files are on this host. */
+/** The end of what a worker has printed. */
 record OutputTail(RunFolder folder) {
   private static final int BYTES_MAX = 1 << 16;
   private static final int LAST_BYTES = 3000; // what a page holds of each
   private static final String KEY = "worker=";
 
   /** For a query {@code worker=NODE/NUMBER}. */
-  String of(String query) throws IOException {
+  String of(String query, WorkerLogReader elsewhere) throws IOException {
     var named = worker(query);
     if (named.isEmpty()) {
       return "no such worker";
@@ -26,7 +26,12 @@ record OutputTail(RunFolder folder) {
     var worker = named.get();
     var logs = folder.logs(worker);
     if (!logs.toAbsolutePath().normalize().startsWith(folder.logs()) || !Files.isDirectory(logs)) {
-      return "no output of " + worker + " on this host; muster logs on its own host shows it";
+      try {
+        return titled("stdout.log", elsewhere.read(worker, false, -BYTES_MAX), false)
+            + titled("stderr.log", elsewhere.read(worker, true, -BYTES_MAX), false);
+      } catch (IOException unreachable) {
+        return "no output of " + worker + ": " + unreachable.getMessage();
+      }
     }
     return end(logs.resolve("stdout.log"), BYTES_MAX) + end(logs.resolve("stderr.log"), BYTES_MAX);
   }
@@ -67,11 +72,13 @@ record OutputTail(RunFolder folder) {
       var bytes = new byte[(int) (in.length() - from)];
       in.seek(from);
       in.readFully(bytes);
-      var text = new String(bytes, StandardCharsets.UTF_8);
-      if (from > 0) {
-        text = text.substring(text.indexOf('\n') + 1); // it began in the middle of a line
-      }
-      return "—— " + file.getFileName() + "\n" + PlainText.printed(text) + "\n";
+      return titled("" + file.getFileName(), bytes, from > 0);
     }
+  }
+
+  private static String titled(String name, byte[] bytes, boolean beginsMidLine) {
+    var text = new String(bytes, StandardCharsets.UTF_8);
+    var lines = beginsMidLine ? text.substring(text.indexOf('\n') + 1) : text;
+    return "—— " + name + "\n" + PlainText.printed(lines) + "\n";
   }
 }

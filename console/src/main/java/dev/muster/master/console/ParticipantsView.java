@@ -42,7 +42,6 @@ final class ParticipantsView {
     view.hosts().forEach(host -> bytes.putAll(host.workerBytes()));
     all.add(view.job().slowRank());
     all.add(view.rankTimes());
-    all.add(view.result() == null);
     for (var rank : view.job().ranks()) {
       long memory = bytes.getOrDefault(rank.worker(), 0L) / MEMORY_SHOWN;
       all.add(new Rank(rank.worker(), rank.pid(), memory));

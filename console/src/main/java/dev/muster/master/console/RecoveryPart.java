@@ -18,34 +18,35 @@ final class RecoveryPart {
     var page = new Html();
     var longest =
         view.recoveries().stream().mapToDouble(Recovery::totalMs).filter(Double::isFinite).max();
+    int all = view.job() == null ? view.recoveries().size() : view.job().recoveries();
     var took = view.recoveries().size() == 1 ? " in " : ", the longest took ";
     page.add(
         "<h2>{}{}</h2><p class=\"lead\">{}</p>",
-        Words.plural(view.recoveries().size(), "recovery"),
+        Words.plural(all, "recovery"),
         longest.isPresent() ? took + Words.milliseconds(longest.getAsDouble()) : "",
         "Time from the failure to the next committed step, or to the restart if no first step was"
             + " seen; newest first.");
-    page.raw("<div class=\"scroll\"><table class=\"figures\"><thead><tr><th>generation<th>total")
-        .raw("<th>detect<th>decide<th>revoke<th>regroup<th>state<th>first step")
-        .raw("<th class=\"note\">cause</tr></thead><tbody>");
+    page.raw("<ol class=\"recoveries\">");
     int drawn = 0;
     for (var r : view.recoveries().reversed()) {
       page.add(
-          "<tr><td>{}<td>{}<td>{}<td>{}<td>{}<td>{}<td>{}<td>{}<td class=\"note\">{}",
+          "<li><b>Generation {} after {}, steps redone: {}</b><p>{}</p><small>detect {}, decide {},"
+              + " revoke {}, regroup {}, state {}, first step {}</small>",
           r.generation(),
           Words.milliseconds(r.totalMs()),
+          r.stepsRedone() == Recovery.UNKNOWN ? "unknown" : Words.count(r.stepsRedone()),
+          r.cause(),
           Words.milliseconds(r.detectMs()),
           Words.milliseconds(r.decideMs()),
           Words.milliseconds(r.revokeMs()),
           Words.milliseconds(r.regroupMs()),
           Words.milliseconds(r.stateMs()),
-          Words.milliseconds(r.firstStepMs()),
-          r.cause());
+          Words.milliseconds(r.firstStepMs()));
       if (drawn++ < WITH_WORDS_MAX) {
         words.of(record.lost(r.generation()), page);
       }
-      page.raw("</tr>");
+      page.raw("</li>");
     }
-    return page.raw("</tbody></table></div>").toString();
+    return page.raw("</ol>").toString();
   }
 }

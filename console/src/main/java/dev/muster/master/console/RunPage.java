@@ -1,19 +1,18 @@
 package dev.muster.master.console;
 
+import dev.muster.master.account.TimeClass;
 import dev.muster.master.jmx.HostRow;
-import dev.muster.master.jmx.JobMXBean;
-import dev.muster.master.jmx.JobStatus;
 import dev.muster.master.page.AnomalyText;
 import dev.muster.master.page.EventText;
 import dev.muster.master.page.Html;
 import dev.muster.master.page.OverheadText;
 import dev.muster.master.page.PageTemplate;
+import dev.muster.master.page.StandingText;
 import dev.muster.master.page.Timeline;
 import dev.muster.master.page.TimelineData;
-import dev.muster.master.page.UtilizationText;
 import dev.muster.master.page.Waterfall;
 import dev.muster.master.page.Words;
-import dev.muster.protocol.job.ShellLine;
+import dev.muster.protocol.run.Condition;
 import dev.muster.protocol.run.RunFolder;
 import java.time.Instant;
 import java.time.ZoneId;
@@ -65,23 +64,30 @@ public final class RunPage {
     return new RunPage(record, view, true, kept, LostWorkerOutput.ASKED_FOR);
   }
 
+  /** Returns the page of a run that has ended, which needs no master any more. */
+  static RunPage ended(RunRecord record, RunView view, RunFolder folder) {
+    var words = LostWorkerOutput.written(new OutputTail(folder));
+    return new RunPage(record, view, false, new PageFragmentCache(), words);
+  }
+
   /** {@code report.html}: one file, no script, nothing fetched. */
   public static String report(RunRecord record, RunView view, RunFolder folder) {
     var page = new Html();
-    var words = LostWorkerOutput.written(new OutputTail(folder));
-    var parts = new RunPage(record, view, false, new PageFragmentCache(), words).parts();
+    var parts = ended(record, view, folder).parts();
     PageTemplate.open(title(view), page);
     parts.forEach((id, part) -> page.add("<section id=\"{}\">", id).raw(part).raw("</section>"));
     return page.raw("</main></body></html>\n").toString();
   }
 
   static String title(RunView view) {
-    return view.job() == null
-        ? view.run()
-        : view.run()
-            + ": "
-            + AnomalyText.state(
-                view.job().state().toLowerCase(Locale.ROOT), AnomalyPart.of(view).inDoubt());
+    if (view.job() == null) {
+      return view.run();
+    }
+    var now = view.job().standing();
+    var condition = view.result() == null ? now.condition() : Condition.of(view.result().state());
+    var state =
+        StandingText.word(condition) + (now.notFiniteSince() > 0 ? ", loss not finite" : "");
+    return view.run() + ": " + AnomalyText.state(state, AnomalyPart.of(view).inDoubt());
   }
 
   /** Markup by the name of its part, in order. */
@@ -89,131 +95,50 @@ public final class RunPage {
     var parts = new LinkedHashMap<String, String>();
     var newest = view.events().isEmpty() ? "" : view.events().getLast();
     var moment = List.of(PageFragmentCache.moment(record.elapsedNs()), newest);
-    parts.put("now", now());
+    var offers = acts ? Offer.ofRun(view) : List.<Offer>of();
+    parts.put("now", new FirstScreen(view, words).markup(offers));
     var anomalies = AnomalyPart.of(view);
     parts.put("anomalies", kept.part("anomalies", anomalies, anomalies::markup));
-    parts.put("time", kept.part("time", moment, this::time));
     parts.put("loss", kept.part("loss", view.curve(), this::loss));
+    parts.put("time", kept.part("time", moment, this::time));
     parts.put("timeline", kept.part("timeline", moment, this::timeline));
     parts.put(
         "recoveries",
         kept.part("recoveries", view.recoveries(), () -> RecoveryPart.part(record, view, words)));
     parts.put("predicted", predicted());
-    parts.put("ranks", kept.part("ranks", ParticipantsView.of(view), this::ranks));
-    parts.put("nodes", kept.part("nodes", ParticipantsView.hosts(view), this::nodes));
-    parts.put("checkpoints", checkpoints());
+    if (isCurrent()) {
+      var state = view.job() == null ? "" : view.job().state();
+      parts.put(
+          "ranks", kept.part("ranks", List.of(ParticipantsView.of(view), state), this::ranks));
+      parts.put(
+          "nodes", kept.part("nodes", List.of(ParticipantsView.hosts(view), state), this::nodes));
+    }
     parts.put("events", kept.part("events", newest, this::events));
     parts.values().removeIf(String::isEmpty);
     return parts;
+  }
+
+  /** Processes and heartbeats say nothing once the run has ended or is silent. */
+  private boolean isCurrent() {
+    return view.result() == null
+        && (view.job() == null || view.job().standing().condition() != Condition.NOT_ANSWERING);
   }
 
   private static void heading(String title, String lead, Html page) {
     page.add("<h2>{}</h2><p class=\"lead\">{}</p>", title, lead);
   }
 
-  // ---- how it stands
-
-  private String now() {
-    var page = new Html();
-    var job = view.job();
-    page.add("<p class=\"kicker\">Run <b>{}</b>{}</p>", view.run(), job == null ? "" : fleet(job));
-    var inDoubt = AnomalyPart.of(view).inDoubt();
-    page.raw(inDoubt.isEmpty() ? "<h1>" : "<h1><mark>In doubt</mark> ");
-    page.add("{}</h1>", headline(job));
-    var reasons = view.result() == null ? inDoubt : AnomalyText.furtherDoubts(view.result());
-    reasons.forEach(reason -> page.add("<p class=\"doubt\">{}</p>", reason));
-    page.add("<p class=\"facts\">{}</p>", held(job));
-    var result = view.result();
-    if (result != null && result.firstCause() != null && !result.firstCause().trace().isEmpty()) {
-      page.add(
-          "<details><summary>Stack trace</summary><pre>{}</pre></details>",
-          result.firstCause().trace());
-    }
-    if (result != null && result.firstCause() != null) {
-      words.of(result.firstCause().worker(), page);
-    }
-    if (acts && job != null) {
-      page.raw("<p class=\"acts\">");
-      act("checkpoint", "", "Save checkpoint", page);
-      if (paused(job)) {
-        act("resume", "", "Resume", page);
-      } else if (job.state().equals("RUNNING")) {
-        act("pause", "", "Pause…", page);
-      }
-      act("stop", "", "Stop…", page);
-      page.raw("</p>");
-    }
-    return page.toString();
+  static String time(long epochMillis) {
+    return TIME.format(Instant.ofEpochMilli(epochMillis));
   }
 
-  /** By an operator, as the master says. */
-  private static boolean paused(JobStatus job) {
-    return job.stateDetail().startsWith("paused");
-  }
-
-  private void act(String what, String target, String label, Html page) {
-    page.add("<button data-act=\"{}\" data-target=\"{}\">{}</button> ", what, target, label);
-  }
-
-  private String fleet(JobStatus job) {
-    return " · generation %d · %s on %s, %s%s"
-        .formatted(
-            job.generation(),
-            Words.plural(job.ranks().size(), "rank"),
-            Words.plural(
-                job.ranks().stream().map(JobMXBean.RankRow::node).distinct().count(), "node"),
-            Words.plural(job.spares(), "spare"),
-            UtilizationText.of(job.utilization()).stream()
-                .map(" · "::concat)
-                .collect(Collectors.joining()));
-  }
-
-  private String headline(JobStatus job) {
-    var result = view.result();
-    if (result != null) {
-      return switch (result.state()) {
-        case SUCCEEDED -> "Succeeded: " + result.reason();
-        case CANCELLED -> "Stopped: " + result.reason();
-        default -> "Failed: " + result.reason();
-      };
-    }
-    if (job == null) {
-      return "The run has not started yet";
-    }
-    var steps =
-        job.totalSteps() > 0
-            ? "step %s of %s".formatted(Words.count(job.step()), Words.count(job.totalSteps()))
-            : job.step() > 0 ? "step " + Words.count(job.step()) : "";
-    var left =
-        Double.isFinite(job.etaSeconds()) && job.totalSteps() > 0 && job.step() < job.totalSteps()
-            ? ", %s left".formatted(Words.duration(job.etaSeconds() * 1e9))
-            : "";
-    String state =
-        switch (job.state()) {
-          case "RUNNING" -> steps.isEmpty() ? "Running" : "Training";
-          case "RECOVERING" -> paused(job) ? "Paused" : "Recovering";
-          case "FORMING" -> "Forming a group";
-          case "PENDING" -> "Waiting for nodes";
-          case "DRAINING" -> "Ending";
-          default -> job.state();
-        };
-    return steps.isEmpty() ? state : state + ": " + steps + left;
-  }
-
-  private String held(JobStatus job) {
-    var result = view.result();
-    if (result != null && result.firstCause() != null) {
-      return "First cause: " + result.firstCause().text();
-    }
-    if (result != null || job == null) {
-      return "Ran for " + Words.duration(record.elapsedNs()) + ".";
-    }
-    if (!job.slowRank().isEmpty()) {
-      return job.slowRank();
-    }
-    return job.state().equals("RUNNING")
-        ? "No straggler detected."
-        : EventText.detail(job.stateDetail());
+  private static void read(String what, String worker, String label, String title, Html page) {
+    page.add(
+        "<button data-act=\"{}\" data-target=\"{}\" data-title=\"{}\">{}</button> ",
+        what,
+        worker,
+        title,
+        label);
   }
 
   // ---- where the time went
@@ -225,12 +150,11 @@ public final class RunPage {
     }
     var page = new Html();
     heading(
-        "Goodput: " + Words.percent(view.goodput()),
-        "The share of the allocated time that went into committed steps, and where"
-            + " the rest went. Times are summed over all slots; a slot runs one worker or"
-            + " spare. Goodput leaves out spares that wait beside ranks, as they have no GPU.",
+        "Goodput: " + Words.percent(account.share(TimeClass.PRODUCTIVE)),
+        "The share of the allocated time that went into committed steps, and where the rest went."
+            + " Times are summed over all GPUs, so a spare beside ranks does not count.",
         page);
-    page.raw("<div class=\"scroll\">").raw(Waterfall.svg(account)).raw("</div>");
+    page.raw(Waterfall.markup(account));
     if (view.job() != null && view.job().overhead() != null) {
       page.add(
           "<p>Overhead: {}.</p>", String.join(". ", OverheadText.lines(view.job().overhead())));
@@ -246,15 +170,14 @@ public final class RunPage {
     var first = view.curve().getFirst();
     var last = view.curve().getLast();
     heading(
-        String.format(Locale.ROOT, "Loss %.4f", last.loss()),
+        String.format(Locale.ROOT, "Loss %.4f at step %,d", last.loss(), last.step()),
         String.format(
             Locale.ROOT,
-            "It was %.4f at step %,d; the plot ends at step %,d.",
+            "It was %.4f at step %,d. The plot has only finite values.",
             first.loss(),
-            first.step(),
-            last.step()),
+            first.step()),
         page);
-    page.raw("<div class=\"scroll\">").raw(LossPlot.svg(view.curve())).raw("</div>");
+    page.raw(LossPlot.svg(view.curve()));
     return page.toString();
   }
 
@@ -267,16 +190,12 @@ public final class RunPage {
     long faults = history.events().size();
     heading(
         faults == 0 ? "No failures" : Words.plural(faults, "failure"),
-        "Since "
-            + TIME.format(Instant.ofEpochMilli(view.beganEpochMillis()))
-            + ", for "
-            + Words.duration(record.elapsedNs())
-            + ".",
+        "From %s to %s.".formatted(time(view.beganEpochMillis()), time(view.updatedEpochMillis())),
         page);
     var names = record.nodes();
     var scene =
         new TimelineData("Timeline of the run", record.elapsedNs(), names.size(), 1, names::get);
-    page.raw("<div class=\"scroll\">").raw(Timeline.svg(scene, history)).raw("</div>");
+    page.raw(Timeline.svg(scene, history));
     PageTemplate.legend(history, page);
     return page.toString();
   }
@@ -313,7 +232,7 @@ public final class RunPage {
 
   private String ranks() {
     var job = view.job();
-    if (job == null || job.ranks().isEmpty() || view.result() != null) {
+    if (job == null || job.ranks().isEmpty()) {
       return "";
     }
     var page = new Html();
@@ -340,9 +259,9 @@ public final class RunPage {
       page.raw(bars.svg(rank.rank()));
       if (acts && rank.pid() > 0) {
         page.raw(" ");
-        act("output", rank.worker(), "Output", page);
-        act("stack", rank.worker(), "Stack", page);
-        act("replace", rank.worker(), "Replace…", page);
+        read("output", rank.worker(), "Output", "Last output of rank " + rank.rank(), page);
+        read("stack", rank.worker(), "Stack", "Thread stacks of rank " + rank.rank(), page);
+        Offer.ofRank(view, rank).ifPresent(offer -> FirstScreen.button(offer, page));
       }
       page.raw("</li>");
     }
@@ -380,6 +299,7 @@ public final class RunPage {
             + " heartbeat<th>lease"
             + "<th>clock offset<th>memory<th class=\"note\">GPUs<th class=\"note\">note"
             + "</tr></thead><tbody>");
+    int upSlots = Offer.upSlots(view);
     for (var node : view.nodes()) {
       var host = hosts.getOrDefault(node.node(), HostRow.silent(node.node(), Double.NaN));
       page.add(
@@ -394,9 +314,8 @@ public final class RunPage {
           HostHealthText.memory(host),
           HostHealthText.gpus(host.gpus()),
           (node.state().startsWith("U") ? "" : "down; ") + node.note());
-      if (acts && node.state().startsWith("U")) {
-        page.raw(" ");
-        act("drain", node.node(), "Drain…", page);
+      if (acts && view.job() != null && node.state().startsWith("U")) {
+        FirstScreen.button(Offer.ofNode(view, node, upSlots), page.raw(" "));
       }
       page.raw("</tr>");
     }
@@ -413,32 +332,6 @@ public final class RunPage {
         : Words.duration(1e9 * Math.rint(ageSeconds)) + " ago";
   }
 
-  private String checkpoints() {
-    var job = view.job();
-    if (job == null || job.checkpointStep() <= 0) {
-      return "";
-    }
-    var page = new Html();
-    long behind = job.step() - job.checkpointStep();
-    heading(
-        "Latest checkpoint: step " + Words.count(job.checkpointStep()),
-        behind <= 0
-            ? "It has the last committed step."
-            : view.result() != null
-                ? "muster run --resume continues from this step."
-                : "%s and %s ago; if all nodes failed now, training would resume from this step."
-                    .formatted(
-                        Words.plural(behind, "step"),
-                        Words.duration(1e9 * Math.rint(job.checkpointAgeSeconds()))),
-        page);
-    page.add(
-        "<p class=\"lead\">Stored in {}. Checksums are verified on load, and by"
-            + " <code>{}</code>.</p>",
-        record.checkpoints().isEmpty() ? "the run folder" : record.checkpoints(),
-        ShellLine.muster("checkpoints", "verify", view.run(), "--deep"));
-    return page.toString();
-  }
-
   private String events() {
     var events = new ArrayList<>(view.events());
     if (events.isEmpty()) {
@@ -453,7 +346,7 @@ public final class RunPage {
     for (var event : events.reversed().subList(0, Math.min(EVENTS_MAX, events.size()))) {
       page.add(
           "<tr><td><time>{}</time><td>{}<td>{}</tr>",
-          TIME.format(Instant.ofEpochMilli(event.atEpochMillis())),
+          time(event.atEpochMillis()),
           event.topic(),
           EventText.of(event));
     }

@@ -8,29 +8,27 @@ import dev.muster.master.jmx.JobStatus;
 import dev.muster.master.jmx.MasterSnapshot;
 import dev.muster.master.report.JobFigures;
 import dev.muster.protocol.job.JobSpec;
+import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.Event;
-import dev.muster.protocol.run.EventTail;
 import dev.muster.protocol.run.Predicted;
 import dev.muster.protocol.run.Progress;
-import dev.muster.protocol.run.Recovery;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
-import dev.muster.protocol.run.Sample;
-import dev.muster.protocol.run.SampleLog;
+import dev.muster.state.storage.Storages;
 import java.io.IOException;
 import java.math.BigDecimal;
 import java.math.BigInteger;
+import java.nio.file.Files;
 import java.util.ArrayDeque;
-import java.util.HashMap;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.function.Consumer;
 
 /**
- * Gathers all that is shown of a run from what its master tells, or has told. What it keeps grows
- * with failures, not with events or steps. One thread.
+ * The one record of a run's whole life, from what its masters tell or have told. Every view shows
+ * its figures. What it keeps grows with failures, not with events or steps. One thread.
  */
 public final class RunRecord {
   private static final int EVENTS_MAX = 1000;
@@ -39,90 +37,82 @@ public final class RunRecord {
 
   private final RunAccount account = new RunAccount();
   private final JobFigures figures;
-  private final String checkpoints;
+  private final String checkpointPlace;
+  private final String resumeCommand;
   private final LossCurve curve = new LossCurve();
   private final ArrayDeque<Event> events = new ArrayDeque<>();
-  private final ArrayDeque<Recovery> recoveries = new ArrayDeque<>();
-  private final Map<Long, String> lost = new HashMap<>(); // worker, by the recovery's generation
-  private JobSnapshot job; // null before the first progress
+  private Progress progress; // null before the first
   private Result result; // null while the run goes on
   private Predicted predicted; // null: there is no prediction
   private long updatedEpochMillis;
-  private String cause = ""; // why the newest group ended
-  private String firstLost = ""; // worker, since a group trained
+  private long highestGeneration;
 
   /** Creates an empty record for a run of this job. */
-  public RunRecord(JobSpec job) {
+  public RunRecord(RunFolder folder, JobSpec job) {
     this.figures = new JobFigures(job);
-    this.checkpoints = job.checkpoint().folder();
+    var place = job.checkpoint().folder();
+    this.checkpointPlace =
+        place.isEmpty() ? folder.checkpoints().toString() : Storages.absolute(place);
+    // The folder of a named run's node is runs/NAME/nodes/NODE/NAME.
+    var run = Files.exists(folder.runId()) ? folder.root().resolve("../../..") : folder.root();
+    this.resumeCommand = ShellLine.muster("run", "--resume", run.normalize().toString());
   }
 
-  /** Folder or address of its storage; empty: in the run folder. */
-  String checkpoints() {
-    return checkpoints;
-  }
-
-  /** In the order of {@code events.jsonl}. */
-  public void event(Event event) {
-    updatedEpochMillis = Math.max(updatedEpochMillis, event.atEpochMillis());
-    account.event(event);
+  /** Takes the next line of {@code events.jsonl} or {@code history.jsonl}. */
+  void add(RecordLine line) {
+    updatedEpochMillis = Math.max(updatedEpochMillis, line.atEpochMillis());
+    if (line.event() == null) {
+      figures.sample(line.sample());
+      curve.add(line.sample().step(), line.sample().loss());
+      account.sample(line.sample());
+      return;
+    }
+    var event = line.event();
+    if (event.topic().equals("generation.formed")) {
+      highestGeneration = Math.max(highestGeneration, event.number("generation", 0));
+    }
+    events.addLast(event);
+    if (events.size() > EVENTS_MAX) {
+      events.removeFirst();
+    }
     figures.event(event);
-    if (event.topic().startsWith("worker.")
-        && firstLost.isEmpty()
-        && event.fields().get("rank") instanceof Number rank
-        && rank.intValue() >= 0) {
-      firstLost = worker(event); // the others follow from it
-    }
-    if (event.topic().equals("generation.revoked")) {
-      cause = event.text().replaceFirst("^generation \\d+ ends: ", "");
-    }
-    keep(event, events, EVENTS_MAX);
-    if (event.topic().equals("recovery.done")) {
-      var recovery = figures.lastRecovery().because(cause);
-      keep(recovery, recoveries, RECOVERIES_MAX);
-      lost.put(recovery.generation(), firstLost.isEmpty() ? worker(event) : firstLost);
-      lost.keySet().removeIf(generation -> generation < recoveries.getFirst().generation());
-      firstLost = "";
-    }
+    account.event(event);
   }
 
-  private static String worker(Event event) {
-    return String.valueOf(event.fields().getOrDefault("worker", ""));
+  /** Takes the newest report, and returns it with the figures of the run's whole life. */
+  Progress progress(Progress report, long nowEpochMillis) {
+    updatedEpochMillis = Math.max(updatedEpochMillis, nowEpochMillis);
+    account.until(nowEpochMillis);
+    progress = figures.recorded(report, nowEpochMillis, account.goodput());
+    return progress;
   }
 
-  private static <T> void keep(T newest, ArrayDeque<T> all, int most) {
-    all.addLast(newest);
-    if (all.size() > most) {
-      all.removeFirst();
-    }
-  }
-
-  /** A line of {@code history.jsonl}. */
-  public void sample(Sample sample) {
-    account.sample(sample);
-    curve.add(sample.step(), sample.loss());
-  }
-
-  /** The newest. */
-  public void progress(Progress progress) {
-    updatedEpochMillis = Math.max(updatedEpochMillis, progress.updatedEpochMillis());
-    account.until(progress.updatedEpochMillis());
-    job = figures.progress(progress);
+  /** Takes the end of the run, and returns it with the figures of the run's whole life. */
+  Result result(Result end) {
+    var standing =
+        progress == null ? end.standing() : progress(progress, updatedEpochMillis).standing();
+    result = end.with(end.steps(), end.samples(), figures.recoveries().all(), standing);
+    return result;
   }
 
   /** As the beans show it; null before the first progress. */
   JobSnapshot job() {
-    return job == null ? null : job.spent(slotSeconds(account()));
+    return progress == null ? null : figures.snapshot(progress, slotSeconds(account()));
   }
 
   /** Returns the worker whose loss a generation recovered from; empty if unknown. */
   String lost(long generation) {
-    return lost.getOrDefault(generation, "");
+    return figures.recoveries().lostWorker(generation);
   }
 
-  /** The run has ended like this. */
-  public void result(Result end) {
-    result = end;
+  /** Returns 0 before the first group. */
+  public long highestGeneration() {
+    return highestGeneration;
+  }
+
+  /** Returns the time of the newest line or report; 0 if the record is empty. */
+  public long updatedEpochMillis() {
+    return updatedEpochMillis;
   }
 
   /** What a drill of the same failures said; null: none was played. */
@@ -130,14 +120,13 @@ public final class RunRecord {
     return predicted;
   }
 
-  /** When the step or the group was another one for the last time. */
-  long progressedEpochMillis() {
-    return figures.progressedEpochMillis();
+  long steppedEpochMillis() {
+    return figures.steppedEpochMillis();
   }
 
-  /** Where all time went until now. */
+  /** Where the time of the GPUs went until now. */
   public Account account() {
-    return account.account();
+    return account.ofGpus();
   }
 
   /** What happened when, until now. */
@@ -167,18 +156,20 @@ public final class RunRecord {
         master.version(),
         master.nodes(),
         master.hosts(),
-        job == null ? null : JobStatus.of(job),
+        progress == null ? null : JobStatus.of(job()),
         result,
         account.beginEpochMillis(),
         updatedEpochMillis,
         slotSeconds(sums),
         seconds(sums.allocated()),
-        List.copyOf(recoveries),
+        figures.recoveries().newest(RECOVERIES_MAX),
         List.copyOf(events),
         rankTimes(),
         curve.points(),
         master.masters(),
-        account.goodput());
+        progress == null ? Double.NaN : progress.standing().goodput(),
+        checkpointPlace,
+        resumeCommand);
   }
 
   /** By the names of the classes; without those that have none. */
@@ -194,9 +185,9 @@ public final class RunRecord {
   }
 
   private List<RunView.RankTime> rankTimes() {
-    return job == null
+    return progress == null
         ? List.of()
-        : job.progress().ranks().stream()
+        : progress.ranks().stream()
             .filter(rank -> !rank.stepMs().isEmpty())
             .map(rank -> new RunView.RankTime(rank.rank(), rank.stepMs()))
             .toList();
@@ -206,47 +197,17 @@ public final class RunRecord {
     return new BigDecimal(ns).divide(NS_PER_SECOND).doubleValue();
   }
 
-  /**
-   * What the files of a run say that was written before a time.
-   *
-   * @throws IOException a file is there and cannot be read
-   */
-  public void read(RunFolder folder, long beforeEpochMillis) throws IOException {
-    var samples = new PeekingSamples(new SampleLog(folder.history()).read(), beforeEpochMillis);
-    new EventTail(folder.events())
-        .readAll(event -> {
-          samples.until(event.atEpochMillis(), this::sample);
-          if (event.atEpochMillis() < beforeEpochMillis) {
-            event(event);
-          }
-        });
-    samples.until(Long.MAX_VALUE, this::sample);
-  }
-
-  /** Reads the record of a run without a live master from its folder. */
-  public static RunRecord of(RunFolder folder, JobSpec job) throws IOException {
-    var record = new RunRecord(job);
-    record.read(folder, Long.MAX_VALUE);
-    var progress = RunFiles.read(folder.progress(), Progress.class);
-    progress.ifPresent(record::progress);
+  /** Reads the record of a run without a live master from its folder and its archive. */
+  public static RunRecord of(RunFolder folder, JobSpec job)
+      throws IOException, InterruptedException {
+    var record = new RunRecord(folder, job);
+    var archive = RecordArchive.of(folder, job, () -> false);
+    PastLines.read(
+        folder, archive == null ? Collections.emptyIterator() : archive.read(), record::add);
+    RunFiles.read(folder.progress(), Progress.class)
+        .ifPresent(last -> record.progress(last, last.updatedEpochMillis()));
     RunFiles.read(folder.result(), Result.class).ifPresent(record::result);
     record.predicted = RunFiles.read(folder.predicted(), Predicted.class).orElse(null);
     return record;
-  }
-
-  /** Samples that wait for their turn. */
-  private static final class PeekingSamples {
-    private final List<Sample> all;
-    private int next;
-
-    PeekingSamples(List<Sample> all, long beforeEpochMillis) {
-      this.all = all.stream().filter(one -> one.atEpochMillis() < beforeEpochMillis).toList();
-    }
-
-    void until(long epochMillis, Consumer<Sample> reader) {
-      while (next < all.size() && all.get(next).atEpochMillis() <= epochMillis) {
-        reader.accept(all.get(next++));
-      }
-    }
   }
 }

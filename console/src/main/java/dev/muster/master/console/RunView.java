@@ -21,14 +21,16 @@ import java.util.Map;
  * @param beganEpochMillis when its first event was written
  * @param updatedEpochMillis the time of its newest event or progress report
  * @param slotSeconds slot time per class that has any, by class name; a slot is a place for one
- *     worker
+ *     worker, and that of a spare without a GPU is left out
  * @param allocatedSlotSeconds the sum of them
  * @param recoveries the newest, oldest first
  * @param events the newest, oldest first
  * @param rankTimes what a step of each rank goes on, of those that say so, in rank order
  * @param curve training loss by step, thinned out evenly
  * @param masters empty if the run has only one
- * @param goodput the productive share of the slot time, not counting spares that have no GPU
+ * @param goodput the productive share of the slot time
+ * @param checkpointPlace a folder or a URI
+ * @param resumeCommand continues the run after its end
  */
 public record RunView(
     String run,
@@ -50,7 +52,9 @@ public record RunView(
     List<RankTime> rankTimes,
     List<Point> curve,
     List<MasterRow> masters,
-    double goodput) {
+    double goodput,
+    String checkpointPlace,
+    String resumeCommand) {
 
   /** Accepts the JSON of a master that lists no masters. */
   public RunView {

@@ -1,6 +1,7 @@
 package dev.muster.master.console;
 
 import dev.muster.master.jmx.Operator;
+import dev.muster.protocol.WorkerId;
 import java.io.IOException;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
@@ -24,16 +25,21 @@ record WorkerLogReader(Operator operator) {
     if (worker.isEmpty()) {
       throw new IOException("expected worker=NODE/NUMBER&stream=stdout|stderr&from=BYTE");
     }
+    return read(worker.get(), asked.group(2).equals("stderr"), Long.parseLong(asked.group(3)));
+  }
+
+  /** Returns a piece from this byte on; a negative place counts from the end. */
+  byte[] read(WorkerId worker, boolean errors, long from) throws IOException {
     try {
       return operator
-          .output(worker.get(), asked.group(2).equals("stderr"), Long.parseLong(asked.group(3)))
+          .output(worker, errors, from)
           .toCompletableFuture()
           .orTimeout(ANSWER_SECONDS, TimeUnit.SECONDS)
           .join();
     } catch (CompletionException failed) {
       throw new IOException(
           failed.getCause() instanceof TimeoutException
-              ? "the host of the worker does not answer: worker=" + worker.get()
+              ? "the host of the worker does not answer: worker=" + worker
               : failed.getCause().getMessage(),
           failed);
     }

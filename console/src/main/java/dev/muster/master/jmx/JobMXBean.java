@@ -1,7 +1,9 @@
 package dev.muster.master.jmx;
 
 import dev.muster.protocol.run.Anomaly;
+import dev.muster.protocol.run.Outlook;
 import dev.muster.protocol.run.Overhead;
+import dev.muster.protocol.run.Standing;
 import dev.muster.protocol.run.Utilization;
 import java.util.List;
 import java.util.Map;
@@ -14,6 +16,12 @@ public interface JobMXBean {
 
   @Description("One sentence on the state")
   String getStateDetail();
+
+  @Description("What the run is doing and since when, its goodput, and its redone steps")
+  Standing getStanding();
+
+  @Description("Which actions can work now, and the step to which a failure would go back")
+  Outlook getOutlook();
 
   @Description("Generation of the current group; only increases")
   long getGeneration();
@@ -53,13 +61,13 @@ public interface JobMXBean {
   @Description("99th percentile of the duration of recent steps, in seconds")
   double getStepP99Seconds();
 
-  @Description("Throughput of the whole group, in Unit")
+  @Description("Throughput of the whole group, in Unit; NaN unless it trains")
   double getUnitsPerSecond();
 
   @Description("What the trainer counts, for example tokens")
   String getUnit();
 
-  @Description("Completed recoveries")
+  @Description("Completed recoveries of the run's whole life")
   int getRecoveriesTotal();
 
   @Description("Number of worker failures, all causes")

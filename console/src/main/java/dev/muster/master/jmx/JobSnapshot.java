@@ -46,25 +46,6 @@ public record JobSnapshot(
     slotSeconds = Collections.unmodifiableMap(new TreeMap<>(slotSeconds));
   }
 
-  /** The same, with where its time went. */
-  public JobSnapshot spent(Map<String, Double> seconds) {
-    return new JobSnapshot(
-        job,
-        progress,
-        minWorkers,
-        stepP50Seconds,
-        stepP99Seconds,
-        restartsByCause,
-        restartsRemaining,
-        lastFailure,
-        lastRecovery,
-        checkpointStep,
-        checkpointEpochMillis,
-        slowRank,
-        workers,
-        seconds);
-  }
-
   /**
    * A failure that was observed.
    *

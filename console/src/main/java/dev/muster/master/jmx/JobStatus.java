@@ -1,7 +1,9 @@
 package dev.muster.master.jmx;
 
 import dev.muster.protocol.run.Anomaly;
+import dev.muster.protocol.run.Outlook;
 import dev.muster.protocol.run.Overhead;
+import dev.muster.protocol.run.Standing;
 import dev.muster.protocol.run.Utilization;
 import java.util.List;
 import java.util.Map;
@@ -37,7 +39,9 @@ public record JobStatus(
     Map<String, Long> anomalyCounts,
     List<String> inDoubt,
     Overhead overhead,
-    Utilization utilization) {
+    Utilization utilization,
+    Standing standing,
+    Outlook outlook) {
 
   /** Reads the status from a bean. */
   public static JobStatus of(JobMXBean job) {
@@ -68,7 +72,9 @@ public record JobStatus(
         job.getAnomaliesByKind(),
         job.getInDoubtReasons(),
         job.getOverhead(),
-        job.getUtilization());
+        job.getUtilization(),
+        job.getStanding(),
+        job.getOutlook());
   }
 
   /** Returns the status of a job's snapshot, without a registered bean. */

@@ -5,6 +5,7 @@ import dev.muster.protocol.WorkerId;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.stream.Stream;
 
@@ -45,7 +46,7 @@ public interface Operator {
    * @return fails with why there is none
    */
   default CompletionStage<byte[]> output(WorkerId worker, boolean errors, long from) {
-    throw new UnsupportedOperationException("output");
+    return CompletableFuture.failedStage(new UnsupportedOperationException("output"));
   }
 
   /**

@@ -1,9 +1,12 @@
 package dev.muster.master.jmx;
 
+import dev.muster.master.jmx.JobMXBean.RankRow;
 import dev.muster.protocol.run.Anomaly;
+import dev.muster.protocol.run.Outlook;
 import dev.muster.protocol.run.Overhead;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Recovery;
+import dev.muster.protocol.run.Standing;
 import dev.muster.protocol.run.Utilization;
 import java.util.List;
 import java.util.Locale;
@@ -38,6 +41,16 @@ final class PublishedJob implements JobMXBean {
   }
 
   @Override
+  public Standing getStanding() {
+    return progress().standing();
+  }
+
+  @Override
+  public Outlook getOutlook() {
+    return progress().outlook();
+  }
+
+  @Override
   public long getGeneration() {
     return progress().generation();
   }
@@ -64,7 +77,7 @@ final class PublishedJob implements JobMXBean {
 
   @Override
   public long getStep() {
-    return progress().step();
+    return getStanding().step();
   }
 
   @Override
@@ -75,18 +88,17 @@ final class PublishedJob implements JobMXBean {
   @Override
   public double getProgressRatio() {
     var progress = progress();
-    return progress.steps() > 0 ? (double) progress.step() / progress.steps() : Double.NaN;
+    return progress.steps() > 0 ? (double) getStep() / progress.steps() : Double.NaN;
   }
 
   @Override
   public double getEtaSeconds() {
-    var seen = snapshot;
-    return (seen.progress().steps() - seen.progress().step()) * seen.stepP50Seconds();
+    return getStanding().remainingSeconds();
   }
 
   @Override
   public double getLoss() {
-    return progress().loss();
+    return getStanding().loss();
   }
 
   @Override
@@ -230,7 +242,7 @@ final class PublishedJob implements JobMXBean {
   }
 
   private Progress progress() {
-    return snapshot.progress();
+    return snapshot.progress().seenAt(System.currentTimeMillis());
   }
 
   private static RankRow row(Progress.Rank rank, long furthest) {

@@ -28,6 +28,8 @@ public final class EventText {
     return switch (event.topic()) {
       case "job.detail" -> detail(event.text());
       case "node.registered" -> registered(event);
+      case "job.paused" -> "the run pauses: " + event.text();
+      case "job.unpaused" -> "the run resumes: " + event.text();
       case "generation.formed" -> formed(event);
       case "recovery.done" -> recovered(event);
       case "checkpoint.committed" -> saved(event);
@@ -70,6 +72,10 @@ public final class EventText {
   /** How many workers train, from which step, and where their state came from. */
   public static String group(GroupFormed group) {
     var workers = Words.plural(group.workers(), "worker");
+    if (group.reason().equals(GroupFormed.ADOPTED)) {
+      return "new masters take over the group of %s, which had made step %d"
+          .formatted(workers, group.startStep());
+    }
     if (group.lostSteps() == Recovery.UNKNOWN) {
       return "the script starts again with " + workers;
     }
@@ -146,7 +152,8 @@ public final class EventText {
 
   private static String recovered(Event event) {
     long redone = event.fields().get("stepsRedone") instanceof Number n ? n.longValue() : 0;
-    if (!(event.fields().get("totalMs") instanceof Number totalMs) || redone == Recovery.UNKNOWN) {
+    boolean hasNoStep = redone == Recovery.UNKNOWN && !event.fields().containsKey("firstStepMs");
+    if (!(event.fields().get("totalMs") instanceof Number totalMs) || hasNoStep) {
       return event.text();
     }
     var how =
@@ -155,13 +162,19 @@ public final class EventText {
           case "COLD" -> " with a new process";
           case "SHRINK" -> " by shrinking the group";
           case "REBUILD" -> " with the same workers";
-          case "RESTART" -> redone > 0 ? " by rolling back" : " from a saved state";
+          case "RESTART" -> redone != 0 ? " by rolling back" : " from a saved state";
           default -> "";
         };
     if (event.fields().get("scriptStep") instanceof Number step) {
       how =
           " by restarting the script, which has made step %d; %s redone"
-              .formatted(step.longValue(), redone == 1 ? "1 step is" : redone + " steps are");
+              .formatted(
+                  step.longValue(),
+                  switch ((int) Math.min(2, redone)) {
+                    case (int) Recovery.UNKNOWN -> "an unknown number of steps is";
+                    case 1 -> "1 step is";
+                    default -> redone + " steps are";
+                  });
     }
     // Always in one unit: scripts compare this number.
     return "recovered in " + Math.round(totalMs.doubleValue()) + " ms" + how;

@@ -1,7 +1,7 @@
 package dev.muster.master.page;
 
-/** Maps the time of a drill to pixels, with ticks at round times. */
-public record TimeAxis(long horizonNs, double left, double width) {
+/** Maps the time of a drill to a percentage of the width, with ticks at round times. */
+public record TimeAxis(long horizonNs) {
   private static final long SECOND = 1_000_000_000L;
   private static final long[] STEPS_S = {
     1,
@@ -29,11 +29,11 @@ public record TimeAxis(long horizonNs, double left, double width) {
     50 * 86_400,
     100 * 86_400
   };
-  private static final int TICKS_MAX = 10;
-  private static final double LABEL = 48; // widest
+  private static final int TICKS_MAX = 6;
+  private static final double LABEL = 8; // widest
 
   double x(long ns) {
-    return left + width * ns / horizonNs;
+    return 100.0 * ns / horizonNs;
   }
 
   long stepNs() {
@@ -49,16 +49,13 @@ public record TimeAxis(long horizonNs, double left, double width) {
   void draw(Html page, double top, double bottom) {
     for (long ns = 0; ns <= horizonNs; ns += stepNs()) {
       page.add(
-          "<line class=\"grid\" x1=\"{}\" x2=\"{}\" y1=\"{}\" y2=\"{}\"/>",
-          x(ns),
-          x(ns),
-          top,
-          bottom);
+          "<line class=\"grid\" x1=\"{}%\" x2=\"{}%\" y1=\"{}\" y2=\"{}\"/>",
+          x(ns), x(ns), top, bottom);
       page.add(
-          "<text class=\"tick\" x=\"{}\" y=\"{}\" text-anchor=\"{}\">{}</text>",
+          "<text class=\"tick\" x=\"{}%\" y=\"{}\" text-anchor=\"{}\">{}</text>",
           x(ns),
           top - 5,
-          x(ns) > left + width - LABEL / 2 ? "end" : "middle", // nothing sticks out on the right
+          x(ns) > 100 - LABEL / 2 ? "end" : "middle", // nothing sticks out on the right
           label(ns));
     }
   }

@@ -12,8 +12,9 @@ import java.util.Map;
  * rack when there are too many nodes. However long the drill, the picture has a bounded size.
  */
 public final class Timeline {
-  private static final double LEFT = 92;
-  private static final double WIDTH = 1000;
+  /** Horizontal places are in percent, so that the picture fits any screen. */
+  private static final double WIDTH = 100;
+
   private static final double TOP = 22;
   private static final int COLUMNS = 500;
   private static final int LANES_MAX = 64;
@@ -28,7 +29,7 @@ public final class Timeline {
   private Timeline(TimelineData scene, History history) {
     this.scene = scene;
     this.history = history;
-    this.axis = new TimeAxis(scene.horizonNs(), LEFT, WIDTH);
+    this.axis = new TimeAxis(scene.horizonNs());
   }
 
   /** The picture, as markup. */
@@ -44,17 +45,16 @@ public final class Timeline {
     lanes();
     var all = new Html();
     all.add(
-        "<svg class=\"wide\" viewBox=\"0 0 1110 {}\" role=\"img\" aria-label=\"{}\">",
+        "<div class=\"plot\"><svg height=\"{}\" role=\"img\" aria-label=\"{}\">",
         y + 8,
         scene.about());
     axis.draw(all, TOP, y);
-    return all.raw(page.toString()).raw("</svg>").toString();
+    return all.raw(page.toString()).raw("</svg></div>").toString();
   }
 
   private void label(String text, double height) {
     page.add(
-        "<text class=\"lane\" x=\"{}\" y=\"{}\" text-anchor=\"end\">{}</text>",
-        LEFT - 8,
+        "<text class=\"lane\" x=\"-8\" y=\"{}\" text-anchor=\"end\">{}</text>",
         y + height / 2 + 3.5,
         text);
   }
@@ -76,22 +76,20 @@ public final class Timeline {
   private void era(History.Era era, double height) {
     double width = axis.x(era.toNs()) - axis.x(era.fromNs());
     page.add(
-        "<rect class=\"era{}\" x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\"><title>generation {},"
+        "<rect class=\"era{}\" x=\"{}%\" y=\"{}\" width=\"{}%\" height=\"{}\"><title>generation {},"
             + " from {} for {}</title></rect>",
         era.generation() % 2,
         axis.x(era.fromNs()),
         y,
-        Math.max(0.5, width),
+        Math.max(0.1, width),
         height,
         era.generation(),
         Words.duration(era.fromNs()),
         Words.duration(era.toNs() - era.fromNs()));
-    if (width > 18) {
+    if (width > 4) {
       page.add(
-          "<text class=\"in\" x=\"{}\" y=\"{}\" text-anchor=\"middle\">{}</text>",
-          axis.x(era.fromNs()) + width / 2,
-          y + height / 2 + 3.5,
-          era.generation());
+          "<text class=\"in\" x=\"{}%\" y=\"{}\" text-anchor=\"middle\">{}</text>",
+          axis.x(era.fromNs()) + width / 2, y + height / 2 + 3.5, era.generation());
     }
   }
 
@@ -109,30 +107,21 @@ public final class Timeline {
   }
 
   private double columnX(int column) {
-    return LEFT + WIDTH * column / COLUMNS;
+    return WIDTH * column / COLUMNS;
   }
 
   private void columns(int[] counts, double height, String style, String what) {
     int most = Math.max(1, java.util.Arrays.stream(counts).max().orElse(1));
     page.add(
-        "<rect class=\"empty\" x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\"/>",
-        LEFT,
-        y,
-        WIDTH,
-        height);
+        "<rect class=\"empty\" x=\"{}%\" y=\"{}\" width=\"{}%\" height=\"{}\"/>",
+        0, y, WIDTH, height);
     for (int i = 0; i < COLUMNS; i++) {
       if (counts[i] > 0) {
         double tall = Math.max(2, height * counts[i] / most);
         page.add(
-            "<rect class=\"{}\" x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\"><title>{}"
+            "<rect class=\"{}\" x=\"{}%\" y=\"{}\" width=\"{}%\" height=\"{}\"><title>{}"
                 + " {}</title></rect>",
-            style,
-            columnX(i),
-            y + height - tall,
-            WIDTH / COLUMNS,
-            tall,
-            counts[i],
-            what);
+            style, columnX(i), y + height - tall, WIDTH / COLUMNS, tall, counts[i], what);
       }
     }
   }
@@ -169,7 +158,7 @@ public final class Timeline {
       double tall = height * Math.min(1, entry.getValue().share(from));
       if (tall > 0.05) {
         page.add(
-            "<rect class=\"c-{}\" x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\"/>",
+            "<rect class=\"c-{}\" x=\"{}%\" y=\"{}\" width=\"{}%\" height=\"{}\"/>",
             entry.getKey().text(),
             columnX(from),
             bottom - tall,
@@ -199,11 +188,9 @@ public final class Timeline {
   private void mark(History.Event fault, double height) {
     double x = axis.x(fault.atNs());
     page.add(
-        "<path class=\"fault\" d=\"M{} {}l5 -9h-10z\"><title>{} {}</title></path>",
-        x,
-        y + height - 3,
-        Words.duration(fault.atNs()),
-        fault.text());
+        "<svg x=\"{}%\"><path class=\"fault\" d=\"M0 {}l5 -9h-10z\"><title>{} {}</title></path>"
+            + "</svg>",
+        x, y + height - 3, Words.duration(fault.atNs()), fault.text());
   }
 
   // ---- lanes
@@ -225,11 +212,8 @@ public final class Timeline {
       label(name, height - 1);
     }
     page.add(
-        "<rect class=\"up\" x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\"/>",
-        LEFT,
-        y,
-        WIDTH,
-        height - 1);
+        "<rect class=\"up\" x=\"{}%\" y=\"{}\" width=\"{}%\" height=\"{}\"/>",
+        0, y, WIDTH, height - 1);
   }
 
   private void lanes() {
@@ -269,11 +253,11 @@ public final class Timeline {
 
   private void outage(String who, History.Outage outage, double height) {
     page.add(
-        "<rect class=\"c-down\" x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\"><title>{} down from"
+        "<rect class=\"c-down\" x=\"{}%\" y=\"{}\" width=\"{}%\" height=\"{}\"><title>{} down from"
             + " {} for {}</title></rect>",
         axis.x(outage.fromNs()),
         y,
-        Math.max(1, axis.x(outage.toNs()) - axis.x(outage.fromNs())),
+        Math.max(0.2, axis.x(outage.toNs()) - axis.x(outage.fromNs())),
         height - 1,
         who,
         Words.duration(outage.fromNs()),
@@ -290,7 +274,7 @@ public final class Timeline {
         int level = level(bins, from, nodes);
         if (level > 0) {
           page.add(
-              "<rect class=\"c-down\" x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\""
+              "<rect class=\"c-down\" x=\"{}%\" y=\"{}\" width=\"{}%\" height=\"{}\""
                   + " fill-opacity=\"0.{}\"/>",
               columnX(from),
               y,
@@ -318,11 +302,8 @@ public final class Timeline {
     }
     for (var mark : marks.subList(0, Math.min(marks.size(), 100))) {
       page.add(
-          "<circle class=\"fault\" cx=\"{}\" cy=\"{}\" r=\"2.6\"><title>{} {}</title></circle>",
-          axis.x(mark.atNs()),
-          y + (height - 1) / 2,
-          Words.duration(mark.atNs()),
-          mark.text());
+          "<circle class=\"fault\" cx=\"{}%\" cy=\"{}\" r=\"2.6\"><title>{} {}</title></circle>",
+          axis.x(mark.atNs()), y + (height - 1) / 2, Words.duration(mark.atNs()), mark.text());
     }
   }
 }

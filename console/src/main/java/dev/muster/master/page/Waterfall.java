@@ -3,7 +3,7 @@ package dev.muster.master.page;
 import dev.muster.master.account.Account;
 import dev.muster.master.account.TimeClass;
 import java.math.BigInteger;
-import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.EnumMap;
@@ -11,12 +11,18 @@ import java.util.List;
 
 /** From allocated to productive time, one loss after the other, largest first. */
 public final class Waterfall {
-  private static final double LEFT = 300;
-  private static final double WIDTH = 560;
-  private static final double ROW = 24;
   private static final double HOURS_MIN = 10;
 
-  private Waterfall() {}
+  private final Account account;
+  private final double axisFrom;
+  private final Html page = new Html();
+
+  private Waterfall(Account account) {
+    this.account = account;
+    // When almost all is productive the losses would be hair lines: the axis begins later then.
+    double productive = account.share(TimeClass.PRODUCTIVE);
+    axisFrom = productive < 0.5 ? 0 : Math.max(0, Math.floor((productive - 0.02) * 20) / 20);
+  }
 
   /** All together. */
   public static Account sum(Collection<Account> accounts) {
@@ -29,135 +35,51 @@ public final class Waterfall {
     return new Account(allocated, sums);
   }
 
-  /** The picture, as markup. */
-  public static String svg(Account account) {
-    var losses = losses(account);
-    double axisFrom = axisFrom(account.share(TimeClass.PRODUCTIVE));
-    double height = ROW * (losses.size() + 2) + 30;
-    var page = new Html();
-    page.add(
-        "<svg class=\"wide\" viewBox=\"0 0 1110 {}\" role=\"img\" aria-label=\"Goodput"
-            + " waterfall\">",
-        height);
-    ticks(page, axisFrom, height - 22);
-    double y = 4;
-    row(
-        page,
-        y,
-        "allocated",
-        "",
-        "c-total",
-        axisFrom,
-        axisFrom,
-        1,
-        time(account, account.sum()),
-        1);
+  /** Returns the chart as a list, whose rows wrap on a narrow screen. */
+  public static String markup(Account account) {
+    return new Waterfall(account).draw();
+  }
+
+  private String draw() {
+    page.raw("<ul class=\"waterfall\" aria-label=\"Goodput waterfall\">");
+    row("allocated", "total", account.sum(), 0, 1);
     double left = 1;
-    for (var some : losses) {
-      y += ROW;
+    for (var some : losses()) {
       double share = account.share(some);
-      row(
-          page,
-          y,
-          some.text(),
-          some.meaning(),
-          "c-" + some.text(),
-          axisFrom,
-          left - share,
-          left,
-          time(account, account.of(some)),
-          share);
+      row(some.meaning(), some.text(), account.of(some), left - share, left);
       left -= share;
     }
-    double productive = account.share(TimeClass.PRODUCTIVE);
-    row(
-        page,
-        y + ROW,
-        "productive",
-        TimeClass.PRODUCTIVE.meaning(),
-        "c-productive",
-        axisFrom,
-        axisFrom,
-        productive,
-        time(account, account.of(TimeClass.PRODUCTIVE)),
-        productive);
-    return page.raw("</svg>").toString();
-  }
-
-  private static List<TimeClass> losses(Account account) {
-    var losses = new ArrayList<TimeClass>();
-    for (var some : TimeClass.values()) {
-      if (some != TimeClass.PRODUCTIVE && account.of(some).signum() > 0) {
-        losses.add(some);
-      }
-    }
-    losses.sort(Comparator.comparing(account::of).reversed());
-    return losses;
-  }
-
-  /** When almost all is productive the losses would be hair lines: the axis begins later then. */
-  private static double axisFrom(double productive) {
-    return productive < 0.5 ? 0 : Math.max(0, Math.floor((productive - 0.02) * 20) / 20);
-  }
-
-  private static double x(double share, double axisFrom) {
-    return LEFT + WIDTH * Math.clamp((share - axisFrom) / (1 - axisFrom), 0, 1);
-  }
-
-  private static void ticks(Html page, double axisFrom, double bottom) {
-    for (int i = 0; i <= 5; i++) {
-      double share = axisFrom + (1 - axisFrom) * i / 5;
-      page.add(
-          "<line class=\"grid\" x1=\"{}\" x2=\"{}\" y1=\"2\" y2=\"{}\"/>",
-          x(share, axisFrom),
-          x(share, axisFrom),
-          bottom);
-      page.add(
-          "<text class=\"tick\" x=\"{}\" y=\"{}\" text-anchor=\"middle\">{} %</text>",
-          x(share, axisFrom), bottom + 15, Words.digits(100 * share));
-    }
-  }
-
-  /** In hours, or as it comes where there are few. */
-  private static String time(Account account, BigInteger ns) {
-    return account.gpuHours(account.sum()) >= HOURS_MIN
-        ? Words.hours(account.gpuHours(ns))
-        : Words.duration(ns.doubleValue());
-  }
-
-  private static void row(
-      Html page,
-      double y,
-      String name,
-      String meaning,
-      String style,
-      double axisFrom,
-      double from,
-      double to,
-      String time,
-      double share) {
+    var productive = TimeClass.PRODUCTIVE;
+    row("productive", productive.text(), account.of(productive), 0, account.share(productive));
     page.add(
-        "<text class=\"name\" x=\"{}\" y=\"{}\" text-anchor=\"end\">{}<title>{}</title></text>",
-        LEFT - 12,
-        y + 15,
-        meaning.isEmpty() || name.equals("productive") ? name : meaning,
-        name);
+        "<li class=\"axis\"><span></span><small><span>{} %</span><span>100 %</span></small></li>",
+        Words.digits(100 * axisFrom));
+    return page.raw("</ul>").toString();
+  }
+
+  private List<TimeClass> losses() {
+    return Arrays.stream(TimeClass.values())
+        .filter(some -> some != TimeClass.PRODUCTIVE && account.of(some).signum() > 0)
+        .sorted(Comparator.comparing(account::of).reversed())
+        .toList();
+  }
+
+  private double percentOfAxis(double share) {
+    return 100 * Math.clamp((share - axisFrom) / (1 - axisFrom), 0, 1);
+  }
+
+  private void row(String name, String timeClass, BigInteger ns, double from, double to) {
     page.add(
-        "<rect class=\"{}\" x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\" rx=\"1.5\"/>",
-        style,
-        x(from, axisFrom),
-        y + 2,
-        Math.max(1, x(to, axisFrom) - x(from, axisFrom)),
-        ROW - 6);
-    page.add(
-        "<text class=\"value\" x=\"{}\" y=\"{}\" text-anchor=\"end\">{}</text>",
-        985.0,
-        y + 15,
-        time);
-    page.add(
-        "<text class=\"value\" x=\"{}\" y=\"{}\" text-anchor=\"end\">{}</text>",
-        1085.0,
-        y + 15,
-        Words.percent(share));
+        "<li title=\"{}\"><span>{}</span><svg aria-hidden=\"true\"><rect class=\"c-{}\" x=\"{}%\""
+            + " width=\"{}%\" height=\"100%\"/></svg><span>{}</span><span>{}</span></li>",
+        timeClass,
+        name,
+        timeClass,
+        percentOfAxis(from),
+        Math.max(0.2, percentOfAxis(to) - percentOfAxis(from)),
+        account.gpuHours(account.sum()) >= HOURS_MIN
+            ? Words.hours(account.gpuHours(ns))
+            : Words.duration(ns.doubleValue()),
+        Words.percent(to - from));
   }
 }

@@ -76,4 +76,19 @@ public final class Words {
             ? noun
             : noun.endsWith("y") ? noun.substring(0, noun.length() - 1) + "ies" : noun + "s");
   }
+
+  /** Three digits and a letter: 987, 12.3k, 4.56M. */
+  public static String rate(double value) {
+    if (value < 1e3) {
+      return threeDigits(value);
+    }
+    if (value < 1e6) {
+      return threeDigits(value / 1e3) + "k";
+    }
+    return value < 1e9 ? threeDigits(value / 1e6) + "M" : threeDigits(value / 1e9) + "G";
+  }
+
+  private static String threeDigits(double value) {
+    return String.format(Locale.ROOT, value < 10 ? "%.2f" : value < 100 ? "%.1f" : "%.0f", value);
+  }
 }

@@ -30,6 +30,7 @@ final class CalmProgress {
 
   private boolean hasNews(Progress next) {
     return next.state() != last.state()
+        || next.standing().condition() != last.standing().condition()
         || next.generation() != last.generation()
         || next.spares() != last.spares()
         || !next.detail().equals(last.detail());

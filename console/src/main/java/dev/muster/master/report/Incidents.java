@@ -2,14 +2,14 @@ package dev.muster.master.report;
 
 import dev.muster.master.jmx.JobSnapshot;
 import dev.muster.protocol.run.Event;
-import dev.muster.protocol.run.Recovery;
-import java.util.Locale;
+import dev.muster.protocol.run.GroupFormed;
+import dev.muster.protocol.run.GroupStepped;
 import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * What went wrong so far, gathered from a job's events: losses by cause, the last one, the last
- * recovery. One thread.
+ * What went wrong so far, gathered from a job's events: losses by cause, and the last one. One
+ * thread.
  */
 final class Incidents {
   private static final Map<String, String> CAUSES =
@@ -24,9 +24,10 @@ final class Incidents {
           "start");
 
   private final Map<String, Long> losses = new TreeMap<>();
+  private final int restarts;
   private int restartsRemaining;
   private JobSnapshot.Failure lastFailure;
-  private Recovery lastRecovery;
+  private boolean isOfSameGroup; // further failures follow from the last one
   private long checkpointStep;
   private long checkpointEpochMillis;
   private String slowRank = "";
@@ -35,6 +36,7 @@ final class Incidents {
    * @param restarts user errors that the job may have in all
    */
   Incidents(int restarts) {
+    this.restarts = restarts;
     this.restartsRemaining = restarts;
   }
 
@@ -42,31 +44,45 @@ final class Incidents {
     var cause = CAUSES.get(event.topic());
     if (cause != null) {
       losses.merge(cause, 1L, Long::sum);
-      lastFailure = failure(cause, event);
-    } else if (event.topic().equals("recovery.done")) {
-      lastRecovery = recovery(event);
-    } else if (event.topic().equals("failure.charged")) {
-      restartsRemaining = (int) whole(event.fields(), "restartsRemaining");
-    } else if (event.topic().equals("checkpoint.committed")) {
-      checkpointStep = whole(event.fields(), "step");
-      checkpointEpochMillis = event.atEpochMillis();
-    } else if (event.topic().equals("rank.slow")) {
-      slowRank = event.text();
-    } else if (event.topic().equals("generation.formed")) {
-      slowRank = ""; // it is looked for anew
+      lastFailure = isOfSameGroup ? lastFailure : failure(cause, event);
+      isOfSameGroup |= event.number("rank", 0) >= 0;
+    }
+    switch (event.topic()) {
+      case "failure.charged" -> restartsRemaining = (int) event.number("restartsRemaining", 0);
+      case Event.RESUMED -> restartsRemaining = restarts;
+      case "checkpoint.committed" -> stored(event.number("step", 0), event.atEpochMillis());
+      case "rank.slow" -> slowRank = event.text();
+      case "generation.formed" -> {
+        slowRank = ""; // it is looked for anew
+        isOfSameGroup = false;
+        GroupFormed.in(event)
+            .filter(group -> group.source().equals("storage"))
+            .filter(group -> group.startStep() != checkpointStep)
+            .ifPresent(group -> stored(group.startStep(), 0));
+      }
+      case GroupStepped.TOPIC -> {
+        if (event.number("step", 0) <= checkpointStep) { // after a rewind
+          stored(event.number("step", 0) - 1, 0);
+        }
+      }
+      default -> {} // nothing went wrong
     }
   }
 
+  private void stored(long step, long atEpochMillis) {
+    checkpointStep = step;
+    checkpointEpochMillis = atEpochMillis;
+  }
+
   private static JobSnapshot.Failure failure(String cause, Event event) {
-    var fields = event.fields();
     return new JobSnapshot.Failure(
         cause,
-        String.valueOf(fields.getOrDefault("node", "")),
-        String.valueOf(fields.getOrDefault("worker", "")),
-        (int) whole(fields, "rank", -1),
-        whole(fields, "step", -1),
+        event.field("node"),
+        event.field("worker"),
+        (int) event.number("rank", -1),
+        event.number("step", -1),
         event.atEpochMillis(),
-        event.text());
+        RecoveryLog.withPlace(event.text(), event));
   }
 
   /** On storage; 0 before the first. */
@@ -95,38 +111,5 @@ final class Incidents {
   /** Null before the first. */
   JobSnapshot.Failure lastFailure() {
     return lastFailure;
-  }
-
-  /** Null before the first. */
-  Recovery lastRecovery() {
-    return lastRecovery;
-  }
-
-  private static Recovery recovery(Event event) {
-    var fields = event.fields();
-    return new Recovery(
-        whole(fields, "generation"),
-        event.text(),
-        ms(fields, "detectMs"),
-        ms(fields, "decideMs"),
-        ms(fields, "revokeMs"),
-        ms(fields, "regroupMs"),
-        ms(fields, "stateMs"),
-        ms(fields, "firstStepMs"),
-        ms(fields, "totalMs"),
-        whole(fields, "stepsRedone", Recovery.UNKNOWN),
-        Recovery.Kind.valueOf(String.valueOf(fields.get("kind")).toUpperCase(Locale.ROOT)));
-  }
-
-  private static long whole(Map<String, Object> fields, String name) {
-    return whole(fields, name, 0);
-  }
-
-  private static long whole(Map<String, Object> fields, String name, long unknown) {
-    return fields.get(name) instanceof Number number ? number.longValue() : unknown;
-  }
-
-  private static double ms(Map<String, Object> fields, String name) {
-    return fields.get(name) instanceof Number number ? number.doubleValue() : Double.NaN;
   }
 }

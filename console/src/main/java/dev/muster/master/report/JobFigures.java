@@ -5,7 +5,7 @@ import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.Progress;
-import dev.muster.protocol.run.Recovery;
+import dev.muster.protocol.run.Sample;
 import java.util.Map;
 import java.util.stream.Stream;
 
@@ -16,10 +16,9 @@ import java.util.stream.Stream;
 public final class JobFigures {
   private final JobSpec job;
   private final Incidents incidents;
-  private final Pace pace = new Pace();
-  private long generation;
-  private long step = -1;
-  private long progressed; // when the step or the group was another one for the last time
+  private final RecoveryLog recoveries = new RecoveryLog();
+  private final RedoneSteps redone = new RedoneSteps();
+  private final Presence presence = new Presence();
 
   /** Creates the figures of a job that has reported nothing yet. */
   public JobFigures(JobSpec job) {
@@ -30,16 +29,26 @@ public final class JobFigures {
   /** In their order. */
   public void event(Event event) {
     incidents.event(event);
+    recoveries.event(event);
+    redone.event(event);
+    presence.event(event);
   }
 
-  /** How it stands now. */
-  public JobSnapshot progress(Progress progress) {
-    pace.progress(progress);
-    if (progress.step() != step || progress.generation() != generation) {
-      step = progress.step();
-      generation = progress.generation();
-      progressed = progress.updatedEpochMillis();
-    }
+  /** Takes a sample, which tells a later master how far the run had come. */
+  public void sample(Sample sample) {
+    presence.reported(sample.step(), sample.loss(), sample.steppedEpochMillis());
+    redone.reached(presence.step());
+  }
+
+  /** Returns the newest report of the master with the figures of the run's whole life. */
+  public Progress recorded(Progress report, long nowEpochMillis, double goodput) {
+    var standing = presence.standing(report, nowEpochMillis, redone, goodput);
+    redone.reached(standing.step());
+    return report.recorded(nowEpochMillis, recoveries.count(), standing);
+  }
+
+  /** Returns what the beans show of a report that is {@link #recorded}. */
+  public JobSnapshot snapshot(Progress progress, Map<String, Double> slotSeconds) {
     var workers =
         Stream.concat(progress.ranks().stream(), progress.spareWorkers().stream())
             .map(this::worker)
@@ -48,27 +57,26 @@ public final class JobFigures {
         job.name(),
         progress,
         job.minWorkers(),
-        pace.quantile(0.5),
-        pace.quantile(0.99),
+        presence.pace().quantile(0.5),
+        presence.pace().quantile(0.99),
         incidents.losses(),
         incidents.restartsRemaining(),
         incidents.lastFailure(),
-        incidents.lastRecovery(),
+        recoveries.last(),
         incidents.checkpointStep(),
         incidents.checkpointEpochMillis(),
         incidents.slowRank(),
         workers,
-        Map.of());
+        slotSeconds);
   }
 
-  /** Null before the first. */
-  public Recovery lastRecovery() {
-    return incidents.lastRecovery();
+  public RecoveryLog recoveries() {
+    return recoveries;
   }
 
-  /** When its step or its group was another one for the last time. */
-  public long progressedEpochMillis() {
-    return progressed;
+  /** Returns when the newest step was heard of; 0 before the first. */
+  public long steppedEpochMillis() {
+    return presence.steppedEpochMillis();
   }
 
   /** Members make progress together; a spare has nothing to make it with. */
@@ -82,6 +90,6 @@ public final class JobFigures {
         rank.rank(),
         member ? "MEMBER" : "SPARE",
         rank.step(),
-        member ? progressed : 0);
+        member ? steppedEpochMillis() : 0);
   }
 }

@@ -1,12 +1,10 @@
 package dev.muster.master.report;
 
-import dev.muster.protocol.run.Progress;
 import java.util.ArrayDeque;
 
 /**
  * How long a step takes, from snapshots: one mean duration per interval between two of them, kept
- * for the newest ones. A recovery counts as one long interval; training that begins again at an
- * earlier step starts anew. One thread.
+ * for the newest ones. The time between two groups is left out. One thread.
  */
 final class Pace {
   private static final int INTERVALS = 64;
@@ -16,22 +14,25 @@ final class Pace {
   private long step = -1;
   private long atEpochMillis;
 
-  void progress(Progress progress) {
-    if (progress.step() < step) {
-      seconds.clear();
-    } else if (progress.step() == step) {
+  /** Another group has made its first step, and the time since the last one was no step's. */
+  void beginsAgain() {
+    step = -1;
+  }
+
+  void stepped(long newest, long nowEpochMillis) {
+    if (newest == step) {
       return; // the interval goes on
+    }
+    if (newest < step) {
+      seconds.clear(); // the script's next training
     } else if (step > 0) {
-      seconds.addLast(
-          (progress.updatedEpochMillis() - atEpochMillis)
-              / MILLIS_PER_SECOND
-              / (progress.step() - step));
+      seconds.addLast((nowEpochMillis - atEpochMillis) / MILLIS_PER_SECOND / (newest - step));
       if (seconds.size() > INTERVALS) {
         seconds.removeFirst();
       }
     }
-    step = progress.step();
-    atEpochMillis = progress.updatedEpochMillis();
+    step = newest;
+    atEpochMillis = nowEpochMillis;
   }
 
   /** NaN before the first interval. */

@@ -4,7 +4,9 @@ import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Result;
+import java.io.IOException;
 import java.util.List;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutorService;
@@ -24,12 +26,28 @@ public final class RunReport {
   private static final Logger LOG = LoggerFactory.getLogger(RunReport.class);
   private static final long END_SECONDS = 30;
 
+  private final Keeper keeper;
   private final List<Outlet> outlets;
   private final UnaryOperator<Result> completion;
   private final ExecutorService writer =
       Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("report").factory());
   private final AtomicReference<Progress> newest = new AtomicReference<>();
   private final CompletableFuture<Result> result = new CompletableFuture<>();
+  private boolean hasRecordFailed;
+
+  /** The record of the run, which hears all before the outlets and completes what they get. */
+  public interface Keeper {
+    /** Reads what earlier masters have left. */
+    void begin() throws IOException, InterruptedException;
+
+    void event(Event event);
+
+    Progress progress(Progress report, long nowEpochMillis);
+
+    Result result(Result result);
+
+    void close();
+  }
 
   /** A place where reports go; called on one thread. */
   public interface Outlet extends AutoCloseable {
@@ -44,9 +62,11 @@ public final class RunReport {
    * @param completion adds to the result what only the files of the run tell, for example the audit
    *     of samples
    */
-  public RunReport(List<Outlet> outlets, UnaryOperator<Result> completion) {
+  public RunReport(Keeper keeper, List<Outlet> outlets, UnaryOperator<Result> completion) {
+    this.keeper = keeper;
     this.outlets = new CopyOnWriteArrayList<>(outlets);
     this.completion = completion;
+    writer.execute(() -> tellKeeper(Keeper::begin));
   }
 
   /** From now on it hears all, too. */
@@ -57,12 +77,15 @@ public final class RunReport {
   public void observe(Observation observation) {
     var event = Event.of(System.currentTimeMillis(), observation);
     LOG.info("{}: {}", event.topic(), event.text());
-    writer.execute(() -> toAll(outlet -> outlet.event(event)));
+    relay(event);
   }
 
   /** What the master that leads has observed. */
   public void relay(Event event) {
-    writer.execute(() -> toAll(outlet -> outlet.event(event)));
+    writer.execute(() -> {
+      tellKeeper(record -> record.event(event));
+      toAll(outlet -> outlet.event(event));
+    });
   }
 
   public void publish(Progress progress) {
@@ -72,25 +95,34 @@ public final class RunReport {
   }
 
   private void publishNewest() {
-    var progress = stamped(newest.getAndSet(null));
+    var report = newest.getAndSet(null);
+    long now = System.currentTimeMillis();
+    var progress =
+        recorded(
+            () -> keeper.progress(report, now),
+            report.recorded(now, report.recoveries(), report.standing()));
     toAll(outlet -> outlet.progress(progress));
   }
 
   /** The last report; {@link #result} completes once every outlet has it. */
   public void finish(Result outcome) {
     writer.execute(() -> {
-      var complete = completion.apply(outcome);
-      toAll(outlet -> outlet.result(complete));
-      result.complete(complete);
+      var counted = completion.apply(outcome);
+      end(recorded(() -> keeper.result(counted), counted));
     });
   }
 
   /** The last report of the master that leads, complete as it is. */
   public void relay(Result complete) {
     writer.execute(() -> {
-      toAll(outlet -> outlet.result(complete));
-      result.complete(complete);
+      tellKeeper(record -> record.result(complete));
+      end(complete);
     });
+  }
+
+  private void end(Result complete) {
+    toAll(outlet -> outlet.result(complete));
+    result.complete(complete);
   }
 
   /** Never fails. */
@@ -101,6 +133,7 @@ public final class RunReport {
   /** Waits for what was reported before, then closes the outlets. */
   public void close() {
     writer.execute(() -> toAll(AutoCloseable::close));
+    writer.execute(keeper::close);
     writer.shutdown();
     try {
       if (!writer.awaitTermination(END_SECONDS, TimeUnit.SECONDS)) {
@@ -111,7 +144,7 @@ public final class RunReport {
     }
   }
 
-  private void toAll(ThrowingConsumer action) {
+  private void toAll(ThrowingConsumer<Outlet> action) {
     for (var outlet : outlets) {
       try {
         action.accept(outlet);
@@ -124,32 +157,29 @@ public final class RunReport {
     }
   }
 
-  private static Progress stamped(Progress p) {
-    return new Progress(
-        p.state(),
-        p.detail(),
-        p.generation(),
-        p.step(),
-        p.steps(),
-        p.loss(),
-        p.unitsPerSecond(),
-        p.unit(),
-        p.workers(),
-        p.workersWanted(),
-        p.spares(),
-        p.recoveries(),
-        System.currentTimeMillis(),
-        p.ranks(),
-        p.spareWorkers(),
-        p.places(),
-        p.anomalies(),
-        p.anomalyCounts(),
-        p.inDoubt(),
-        p.overhead(),
-        p.utilization());
+  /** A record that fails changes nothing else: the reports go on as the master has made them. */
+  private <T> T recorded(Callable<T> step, T otherwise) {
+    try {
+      return step.call();
+    } catch (Exception | Error failed) {
+      if (!hasRecordFailed) {
+        LOG.warn("the run's figures may be incomplete; the run continues", failed);
+      }
+      hasRecordFailed = true;
+      return otherwise;
+    }
   }
 
-  private interface ThrowingConsumer {
-    void accept(Outlet outlet) throws Exception;
+  private void tellKeeper(ThrowingConsumer<Keeper> action) {
+    recorded(
+        () -> {
+          action.accept(keeper);
+          return keeper;
+        },
+        keeper);
+  }
+
+  private interface ThrowingConsumer<T> {
+    void accept(T receiver) throws Exception;
   }
 }

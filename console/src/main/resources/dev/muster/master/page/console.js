@@ -1,21 +1,25 @@
 // The page of a living run: asks its master for the parts of the page and puts in what has changed.
 "use strict";
 const EVERY_MS = 1000;
+const PATIENCE_MS = 4000;
 const byId = (id) => document.getElementById(id);
 const KEY = "muster-token";
 
-if (location.hash.length > 1) {
-  sessionStorage.setItem(KEY, location.hash.slice(1));
-  history.replaceState(null, "", location.pathname);
+function takeToken() {
+  if (location.hash.length > 1) {
+    sessionStorage.setItem(KEY, location.hash.slice(1));
+    history.replaceState(null, "", location.pathname);
+  }
 }
 
-async function ask(path, body) {
+async function ask(path, body, patienceMs = 20000) {
   const token = sessionStorage.getItem(KEY) || "";
   const answer = await fetch(path, {
     method: body ? "POST" : "GET",
     headers: { Authorization: "Bearer " + token, ...(body && { "Content-Type": "application/json" }) },
     body: body && JSON.stringify(body),
     cache: "no-store",
+    signal: AbortSignal.timeout(patienceMs),
   });
   if (answer.status === 401) {
     throw new Error("This page needs the run's token: open it with muster console.");
@@ -27,7 +31,7 @@ async function ask(path, body) {
 }
 
 const NEWER = 50; // of a list with the newest on top, so many at once are known as such
-const OURS = ["open", "disabled"]; // what the reader or this script has set
+const OURS = ["open"]; // what the reader has set
 const ROWS = /(?<=<\/(?:li|tr)>)/; // their ends
 const KEPT = "data-kept";
 const isKept = (node) => node.nodeType === Node.ELEMENT_NODE && node.hasAttribute(KEPT);
@@ -95,37 +99,55 @@ function find() {
 
 let generation = 0;
 let marks = {}; // of the parts that are shown
+let heardAt = 0; // when the master last answered
+let ended = false;
+
+function apply(page) {
+  if (ended) return;
+  ended = page.ended;
+  generation = page.generation;
+  document.title = page.title;
+  const made = Object.fromEntries(Object.entries(page.parts).map(([id, markup]) => [id, put(id, markup)]));
+  marks = page.marks;
+  const { events, ...others } = marks;
+  const sections = Object.keys(others).map((id) => made[id] || byId(id));
+  const parts = byId("parts");
+  // Moving a section would take the focus from its buttons.
+  [...parts.children].filter((section) => !sections.includes(section)).forEach((section) => section.remove());
+  sections.forEach((section, i) => parts.children[i] === section || parts.insertBefore(section, parts.children[i]));
+  if (events) {
+    if (made.events && !made.events.isConnected) byId("told").append(made.events);
+    document.querySelector(".find").hidden = false;
+    if (made.events) find();
+  }
+  heardAt = Date.now();
+  byId("away").hidden = true;
+}
+
+// While this notice is shown, the style sheet greys the page and hides its buttons.
+function doubt(problem) {
+  if (ended) return;
+  const seconds = Math.round((Date.now() - heardAt) / 1000);
+  byId("away").textContent = !heardAt || problem.name === "Error" && problem.message.includes("token")
+    ? problem.message
+    : `Not answering for ${seconds} s. Below is the last known state. If the run has ended, muster console shows its report.`;
+  byId("away").hidden = false;
+  document.title = "Muster: not answering";
+}
 
 async function look() {
-  let wait = EVERY_MS;
-  try {
-    if (!document.hidden) {
-      const page = await ask("parts?have=" + Object.entries(marks).map((one) => one.join(":")).join(","));
-      generation = page.generation;
-      document.title = page.title;
-      const made = Object.fromEntries(Object.entries(page.parts).map(([id, markup]) => [id, put(id, markup)]));
-      marks = page.marks;
-      const { events, ...others } = marks;
-      const sections = Object.keys(others).map((id) => made[id] || byId(id));
-      const parts = byId("parts");
-      if (sections.length !== parts.children.length || sections.some((s, i) => parts.children[i] !== s)) {
-        parts.replaceChildren(...sections);
-      }
-      if (events) {
-        if (made.events && !made.events.isConnected) byId("told").append(made.events);
-        document.querySelector(".find").hidden = false;
-        if (made.events) find();
-      }
-      byId("away").hidden = true;
-    }
-  } catch (problem) {
-    byId("away").textContent = problem instanceof TypeError
-      ? "The master does not answer. This is the last known state. If the run has ended, muster console shows its report."
-      : problem.message;
-    byId("away").hidden = false;
-    wait = 3 * EVERY_MS;
+  if (!document.hidden) {
+    const have = Object.entries(marks).map((one) => one.join(":")).join(",");
+    await ask("parts?have=" + have, null, PATIENCE_MS).then(apply).catch(doubt);
   }
-  setTimeout(look, wait);
+  if (!ended) setTimeout(look, EVERY_MS);
+}
+
+// The master exits with its run, so the last state comes as the answer to a request that waits for it.
+async function awaitEnd() {
+  while (!ended) {
+    await ask("end").then((page) => page.ended && apply(page), () => new Promise((done) => setTimeout(done, EVERY_MS)));
+  }
 }
 
 function show(title, text) {
@@ -133,35 +155,29 @@ function show(title, text) {
   box.querySelector("h2").textContent = title;
   box.querySelector("pre").textContent = text;
   if (!box.open) box.showModal();
+  return box.querySelector("pre");
 }
-
-const READS = { output: "Last output of ", stack: "Thread stacks of " };
-
-const SURE = {
-  pause: () => "Pause the run after the current step? Its workers keep their state and wait.",
-  stop: () => "Stop the run at its next step?",
-  replace: (target) => "Kill worker " + target + "? Another worker takes its rank, and the current step is redone.",
-  drain: (target) => "Drain node " + target + "? Its state is saved, then its workers and its agent exit.",
-};
 
 document.addEventListener("click", async (event) => {
   const button = event.target.closest("button[data-act]");
   if (!button) return;
-  const { act, target } = button.dataset;
+  const { act, target, title, question } = button.dataset;
+  const cost = act === "replace" ? " " + document.querySelector(".acts").dataset.cost : "";
   try {
-    if (READS[act]) {
-      const said = await ask(act + "?worker=" + encodeURIComponent(target));
-      show(READS[act] + target, said.text);
-    } else if (!SURE[act] || confirm(SURE[act](target))) {
-      button.disabled = true;
+    if (title) {
+      const text = show(title, (await ask(act + "?worker=" + encodeURIComponent(target))).text);
+      text.scrollTop = act === "output" ? text.scrollHeight : 0;
+    } else if (!question || confirm(question + cost)) {
+      show("Asking the master …", "");
       const answer = await ask("act", { act, target, generation });
-      show(answer.accepted ? "Done" : "Not done", answer.message);
+      show(answer.accepted ? "Accepted" : "Not done", answer.message);
     }
   } catch (problem) {
     show("The request failed", problem.message);
   }
-  button.disabled = false;
 });
+
+addEventListener("hashchange", takeToken);
 byId("find").addEventListener("input", find);
 document.addEventListener("keydown", (event) => {
   if (event.key === "/" && !["INPUT", "TEXTAREA"].includes(document.activeElement.tagName)) {
@@ -169,4 +185,6 @@ document.addEventListener("keydown", (event) => {
     byId("find").focus();
   }
 });
+takeToken();
 look();
+awaitEnd();

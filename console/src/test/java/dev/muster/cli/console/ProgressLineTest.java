@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Test;
 class ProgressLineTest {
   @Test
   void givenStart_whenShown_thenOnlyWhatItWaitsFor() {
-    assertThat(ProgressLine.text(waiting(0, 0, ""), 1, 0)).isEqualTo("waiting for workers");
+    assertThat(ProgressLine.text(waiting(0, 0, ""))).isEqualTo("waiting for workers");
     assertThat(ProgressLine.plainCommand(waiting(2, 1, "; node n1 is slow: matmul"), 1))
         .isEqualTo(
             "waiting for workers: 1 ready (at least 2 needed), 2 starting;"
@@ -27,7 +27,7 @@ class ProgressLineTest {
 
   @Test
   void givenNoLossAndNoThroughput_whenShown_thenTheyAreLeftOut() {
-    assertThat(ProgressLine.text(progress(RunState.RUNNING, "training"), 1, 0))
+    assertThat(ProgressLine.text(progress(RunState.RUNNING, "training")))
         .isEqualTo("step 0/300  generation 1  workers 2/2");
     assertThat(ProgressLine.plainCommand(progress(RunState.RUNNING, "running"), 7))
         .isEqualTo("running 7 s  generation 1  workers 2/2");

@@ -7,7 +7,10 @@ import dev.muster.master.console.RunView;
 import dev.muster.master.jmx.JobMXBean.RankRow;
 import dev.muster.master.jmx.JobStatus;
 import dev.muster.master.jmx.MasterSnapshot.NodeRow;
+import dev.muster.protocol.run.Condition;
 import dev.muster.protocol.run.Event;
+import dev.muster.protocol.run.Outlook;
+import dev.muster.protocol.run.Standing;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
@@ -54,7 +57,9 @@ class TopScreenTest {
             Map.of(),
             List.of(),
             null,
-            null);
+            null,
+            new Standing(Condition.TRAINING, 9, 70, 0.1, 1, 30, 1.5, 0, 0, 0, 0.9),
+            new Outlook(false, false, true, true, true, 64));
     var nodes = List.of(new NodeRow("n0", "h", "UN", 8, 8, 0.1, 1, EVIL));
     var events = List.of(new Event(0, "job.detail", EVIL, Map.of()));
     return new RunView(
@@ -77,7 +82,9 @@ class TopScreenTest {
         List.of(new RunView.RankTime(1, Map.of("forward", 10.0, "backward", 20.0, "wait", 12.0))),
         List.of(),
         List.of(),
-        Double.NaN);
+        0.9,
+        "saved",
+        "muster run --resume r1");
   }
 
   @Test
@@ -88,8 +95,8 @@ class TopScreenTest {
       assertThat(lines).hasSizeLessThanOrEqualTo(24);
       assertThat(lines).allMatch(line -> line.length() <= 80 && line.matches("\\P{Cntrl}*"));
       assertThat(lines.getFirst())
-          .isEqualTo("run r1  RUNNING  generation 3  step 70/100  left 30 s");
-      assertThat(lines).anyMatch(line -> line.contains("productive 90.0 %  start 10.0 %"));
+          .isEqualTo("run r1  TRAINING  generation 3  step 70/100 (70.0 %)  left 30 s");
+      assertThat(lines).anyMatch(line -> line.contains("goodput 90.0 %  start 10.0 %"));
     }
   }
 
@@ -116,7 +123,9 @@ class TopScreenTest {
     screen.pressed(TopKeys.DOWN, view);
     screen.lines(view, SMALL);
     assertThat(screen.pressed(TopKeys.KILL, view)).isEmpty();
-    assertThat(screen.lines(view, SMALL).getLast()).isEqualTo("Kill rank 1, worker n0/1? y: yes");
+    assertThat(screen.lines(view, SMALL).getLast())
+        .startsWith(
+            "y: yes. Kill rank 1? It costs the current step or, in a rollback, about 6 steps");
     assertThat(screen.pressed(TopKeys.DOWN, view)).isEmpty();
     assertThat(screen.pressed(TopKeys.YES, view)).as("to nothing").isEmpty();
     screen.pressed(TopKeys.UP, view);
@@ -125,7 +134,7 @@ class TopScreenTest {
     screen.pressed(TopKeys.NEXT_LIST, view);
     screen.pressed(TopKeys.DRAIN, view);
     assertThat(screen.pressed(TopKeys.YES, view)).contains(new TopScreen.Order("drain", "n0"));
-    assertThat(screen.pressed(TopKeys.SAVE, view)).contains(new TopScreen.Order("checkpoint", ""));
+    assertThat(screen.pressed(TopKeys.SAVE, view)).contains(new TopScreen.Order("save", ""));
     screen.pressed(TopKeys.QUIT, view);
     assertThat(screen.left()).isTrue();
   }

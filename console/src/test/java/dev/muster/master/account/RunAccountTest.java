@@ -182,9 +182,9 @@ class RunAccountTest {
     twice.add(new Event(later + 1001, "job.detail", "", Map.of("doing", "waiting")));
     var account = of(twice).account();
     assertThat(account.allocated().subtract(first.allocated()))
-        .isEqualTo(BigInteger.valueOf(SLOTS * 1001 * MS));
+        .isEqualTo(BigInteger.valueOf(SLOTS * 1000 * MS));
     assertThat(account.of(TimeClass.IDLE).subtract(first.of(TimeClass.IDLE)))
-        .isEqualTo(BigInteger.valueOf(SLOTS * 1001 * MS));
+        .isEqualTo(BigInteger.valueOf(SLOTS * 1000 * MS));
   }
 
   @Test
@@ -231,8 +231,8 @@ class RunAccountTest {
             new Event(0, "worker.launched", "", Map.of("node", node, "worker", node + "/1")),
             new Event(0, "generation.formed", "", group),
             new Event(0, "job.detail", "", Map.of("doing", "training")),
-            new Sample(0, RunState.RUNNING, 1, 0, 0, 1, 1, List.of(node + "/1"), 0),
-            new Sample(100_000, RunState.RUNNING, 1, 100, 100_000, 1, 1, List.of(), 0.1)));
+            new Sample(0, RunState.RUNNING, 1, 0, 0, 1, 1, List.of(node + "/1"), 0, false),
+            new Sample(100_000, RunState.RUNNING, 1, 100, 100_000, 1, 1, List.of(), 0.1, false)));
   }
 
   @Test
@@ -257,7 +257,7 @@ class RunAccountTest {
   void givenANewMaster_thenItsOverheadAppliesOnlyToItsOwnTime() {
     var run = withSpareOn("n0");
     run.event(new Event(100_000, "master.resumed", "", Map.of()));
-    run.sample(new Sample(110_000, RunState.RUNNING, 1, 110, 110_000, 1, 1, List.of(), 0.5));
+    run.sample(new Sample(110_000, RunState.RUNNING, 1, 110, 110_000, 1, 1, List.of(), 0.5, false));
 
     assertThat(run.account().of(TimeClass.OVERHEAD)).isEqualTo(15_000 * MS);
   }

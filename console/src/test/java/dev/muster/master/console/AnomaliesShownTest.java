@@ -57,10 +57,12 @@ class AnomaliesShownTest {
 
   @BeforeEach
   void publish() throws Exception {
-    record = new RunRecord(JobSpecReader.read(List.of(), Map.of()).job());
+    record =
+        new RunRecord(
+            new RunFolder(Path.of("runs/r")), JobSpecReader.read(List.of(), Map.of()).job());
     progress = parse(RunState.RUNNING, Progress.class);
     result = parse(RunState.SUCCEEDED, Result.class);
-    record.progress(progress);
+    record.progress(progress, System.currentTimeMillis());
   }
 
   private static <T> T parse(RunState state, Class<T> type) throws IOException {
@@ -76,7 +78,7 @@ class AnomaliesShownTest {
   void givenAnomalies_whenPrinted_thenEveryTerminalViewHasTheEvidenceAndTheDoubt() {
     assertThat(new EventLines(true, text -> false, ZoneOffset.UTC).of(EVENT))
         .containsExactly("00:00:00.000  rank 2 differs", "00:00:00.000    evidence: tensor=w");
-    assertThat(ProgressLine.text(progress, 1, 0)).startsWith("no step seen  in doubt");
+    assertThat(ProgressLine.text(progress)).startsWith("no step seen  in doubt");
     var top = new TopScreen().lines(view(), new Size(80, 80));
     assertThat(top.getFirst()).startsWith("run r  RUNNING, in doubt");
     assertThat(top).containsSequence("  " + HEADLINE, "    rank 2 differs");
@@ -93,7 +95,7 @@ class AnomaliesShownTest {
     var living = RunPage.living(record, view(), new PageFragmentCache()).parts().values();
     record.result(result);
     var report = RunPage.report(record, view(), RunFolder.create(temp.resolve("r")));
-    assertThat(report).contains("<title>r: running, in doubt");
+    assertThat(report).contains("<title>r: succeeded, in doubt");
     for (var page : List.of(String.join("", living), report)) {
       assertThat(page)
           .contains("<h1><mark>In doubt</mark>", "<h2>8 anomalies", "rank 2, n0, GPU 2")

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.master.jmx.MasterSnapshot;
 import dev.muster.master.jmx.Operator;
+import dev.muster.master.jmx.Operator.Answer;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.job.JobSpecReader;
@@ -44,7 +45,7 @@ class ConsoleTest {
   @TempDir private Path temp;
   private final List<String> asked = Collections.synchronizedList(new ArrayList<>());
   private RunFolder folder;
-  private ConsoleOutlet outlet;
+  private KeptRun outlet;
   private ConsoleFile where;
 
   private final Operator operator =
@@ -82,10 +83,10 @@ class ConsoleTest {
     where = RunFiles.read(folder.console(), ConsoleFile.class).orElseThrow();
   }
 
-  private ConsoleOutlet open(RunFolder run) throws Exception {
+  private KeptRun open(RunFolder run) throws Exception {
     var job = JobSpecReader.read(List.of(), Map.of("muster.worker.command", "[\"true\"]")).job();
     var nodes = List.of(new MasterSnapshot.NodeRow("n0", "h", "UN", 2, 2, 0.1, 1, EVIL));
-    return new ConsoleOutlet(
+    return new KeptRun(
         run,
         job,
         () -> loneMaster("run", "ACTIVE", 1, "h:1", 1, 1, "0.1", 1, nodes),

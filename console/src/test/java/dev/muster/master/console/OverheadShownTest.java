@@ -11,9 +11,11 @@ import dev.muster.protocol.job.JobSpecReader;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.RunJson;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import javax.management.JMX;
@@ -49,10 +51,13 @@ class OverheadShownTest {
 
   @Test
   void givenOverhead_whenPublished_thenDashboardMetricsAndBeanHaveIt() throws Exception {
-    var record = new RunRecord(JobSpecReader.read(List.of(), Map.of()).job());
+    var record =
+        new RunRecord(
+            new RunFolder(Path.of("runs/r")), JobSpecReader.read(List.of(), Map.of()).job());
     var progress = parse(100, 0.01, Progress.class);
-    record.event(new Event(0, "node.registered", "", Map.of("node", "n0", "slots", 1)));
-    record.progress(progress);
+    record.add(
+        RecordLine.of(new Event(0, "node.registered", "", Map.of("node", "n0", "slots", 1))));
+    record.progress(progress, System.currentTimeMillis());
     var view = record.view(loneMaster("r", "ACTIVE", 1, "h:1", 1, 1, "0.1", 1, List.of()));
 
     assertThat(RunPage.living(record, view, new PageFragmentCache()).parts().values())

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.within;
 import dev.muster.master.jmx.JobMXBean;
 import dev.muster.master.jmx.MusterBeans;
 import dev.muster.master.jmx.Operator;
+import dev.muster.master.jmx.Operator.Answer;
 import dev.muster.master.page.Html;
 import dev.muster.master.page.Words;
 import dev.muster.protocol.job.JobSpecReader;
@@ -71,7 +72,7 @@ class SameFiguresTest {
     var master = loneMaster("five", "ACTIVE", 2, "h:1", 1, 1, "0.1", 1, List.of());
     var nobody = new Nobody();
     var outlet =
-        new ConsoleOutlet(folder, job, () -> master, nobody, () -> new MusterBeans(server, nobody));
+        new KeptRun(folder, job, () -> master, nobody, () -> new MusterBeans(server, nobody));
     outlet.progress(progress);
     outlet.result(result);
 
@@ -91,13 +92,13 @@ class SameFiguresTest {
             assertThat(page)
                 .as(some)
                 .contains(
-                    ">" + Html.text(Words.duration(1e9 * seconds)) + "</text>",
-                    ">" + Html.text(percent(seconds, view)) + "</text>"));
+                    ">" + Html.text(Words.duration(1e9 * seconds)) + "</span>",
+                    ">" + Html.text(percent(seconds, view)) + "</span>"));
     assertThat(view.recoveries()).hasSameSizeAs(result.recoveries());
     for (var recovery : result.recoveries()) {
       assertThat(page)
           .contains(
-              "<tr><td>%d<td>%s<td>"
+              "Generation %d after %s,"
                   .formatted(recovery.generation(), Words.milliseconds(recovery.totalMs())));
     }
     assertThat(page)

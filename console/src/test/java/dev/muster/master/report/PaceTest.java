@@ -2,18 +2,13 @@ package dev.muster.master.report;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.muster.protocol.run.RunFixtures;
-import dev.muster.protocol.run.RunState;
-import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class PaceTest {
   private final Pace pace = new Pace();
 
   private void at(long millis, long step) {
-    pace.progress(
-        RunFixtures.calmProgress(
-            RunState.RUNNING, "", 1, step, 100, 1, 1, "tokens", 1, 1, 0, 0, millis, List.of()));
+    pace.stepped(step, millis);
   }
 
   @Test

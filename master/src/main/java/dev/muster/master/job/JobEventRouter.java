@@ -153,11 +153,20 @@ final class JobEventRouter {
     var risk = new FailureRisk(exposure, recoveries);
     saves = new SavePacing(state, orders, risk, parts);
     var status = new StatusLine(fleet);
-    publication =
-        new ProgressPublisher(state, fleet, figures, status, recoveries, stragglers, anomalies);
     final var losses = new BadStepPolicy();
 
     var persisting = new CheckpointCommit(state, orders, ledger, storages, status, saves, risk);
+    publication =
+        new ProgressPublisher(
+            state,
+            fleet,
+            figures,
+            status,
+            recoveries,
+            stragglers,
+            anomalies,
+            saves,
+            persisting::canSave);
     salvage = new Salvage(state, fleet, orders, ledger, storages, persisting::failed, this::saved);
     storageChecks = new StorageChecks(state, fleet, orders, storages);
     restarts = new Restarts(state);
@@ -354,6 +363,7 @@ final class JobEventRouter {
   private void route(JobEvent event, Effects<JobEvent> fx) {
     switch (event) {
       case JobEvent.EpochBegun(var living) -> epoch.begin(living);
+      case JobEvent.GenerationsUsed(var highest) -> state.used(highest);
       case JobEvent.NodesAlive _, JobEvent.EpochOverdue _ -> {} // the wait has ended before
       case JobEvent.Started started -> started(started, fx);
       case JobEvent.Reopened reopened -> reopened(reopened, fx);
@@ -433,7 +443,7 @@ final class JobEventRouter {
 
   private void started(JobEvent.Started started, Effects<JobEvent> fx) {
     state.masterStarted(started.incarnation(), fx.nowNs());
-    steps.reached(started.lastStep());
+    steps.witnessed(started.lastStep());
     nodes.masterStarted(fx);
     drain.masterStarted(fx);
     if (state.ending()) {

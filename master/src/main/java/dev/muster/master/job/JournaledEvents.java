@@ -26,6 +26,7 @@ final class JournaledEvents {
           false;
       case JobEvent.Started _,
           JobEvent.EpochBegun _,
+          JobEvent.GenerationsUsed _,
           JobEvent.NodesAlive _,
           JobEvent.EpochOverdue _,
           JobEvent.Reopened _,

@@ -134,9 +134,7 @@ final class OperatorChanges {
   }
 
   private Optional<String> withoutState() {
-    return !state.hasStandIns() || state.haltsAtSnapshot()
-        ? Optional.empty()
-        : Optional.of(Reloads.NO_STATE);
+    return state.keepsStateAtHalt() ? Optional.empty() : Optional.of(Reloads.NO_STATE);
   }
 
   private Optional<String> impossible(JobEvent.ResizeRequested wanted) {

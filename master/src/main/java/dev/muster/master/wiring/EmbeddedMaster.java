@@ -1,6 +1,7 @@
 package dev.muster.master.wiring;
 
 import dev.muster.master.console.ConsoleOutlet;
+import dev.muster.master.console.RecordKeeper;
 import dev.muster.master.jmx.MasterSnapshot;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.job.state.JobEvent;
@@ -41,11 +42,13 @@ public final class EmbeddedMaster {
     var inbox = new Inbox<JobEvent>();
     var link = new LocalLink(JobHost.handler(inbox::tell));
     long startedEpochMillis = System.currentTimeMillis();
+    var keeper = new RecordKeeper(folder, config.job(), () -> true);
     var console =
         new ConsoleOutlet(
-            folder, config.job(), () -> MasterSnapshot.embedded(folder.run(), startedEpochMillis));
+            folder, keeper, () -> MasterSnapshot.embedded(folder.run(), startedEpochMillis));
     var report =
-        new RunReport(List.of(new RunFolderOutlet(folder), console), new SampleCount(folder));
+        new RunReport(
+            keeper, List.of(new RunFolderOutlet(folder), console), new SampleCount(folder));
     var master = new EmbeddedMaster(inbox, link, report);
     var host =
         new JobHost(

@@ -3,10 +3,12 @@ package dev.muster.master.wiring;
 import dev.muster.master.jmx.Operator;
 import dev.muster.master.jmx.Operator.Answer;
 import dev.muster.master.job.state.JobEvent;
+import dev.muster.master.report.RecoveryLog;
 import dev.muster.master.report.RunReport;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.Nullable;
 import dev.muster.protocol.WorkerId;
+import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.message.ToMasters.Subject;
@@ -56,6 +58,7 @@ final class MasterRelay implements Operator, RunReport.Outlet {
   private final FolderSettings settings; // null unless it is alone
   private final AtomicLong requests = new AtomicLong();
   private final Map<Long, CompletableFuture<byte[]>> awaited = new ConcurrentHashMap<>();
+  private volatile RunReport report;
 
   /**
    * Creates the relay of one master.
@@ -82,8 +85,13 @@ final class MasterRelay implements Operator, RunReport.Outlet {
     this.settings = settings;
   }
 
+  /** Called once, before any other method. */
+  void reportsTo(RunReport ofMaster) {
+    report = ofMaster;
+  }
+
   /** Another one says this, which is no message of the log. */
-  void said(Subject subject, byte[] whole, RunReport report) {
+  void said(Subject subject, byte[] whole) {
     try {
       switch (subject) {
         case EVENT -> report.relay(RunJson.value(whole, Event.class));
@@ -188,6 +196,8 @@ final class MasterRelay implements Operator, RunReport.Outlet {
       LOG.warn("request dropped, this master is not the leader: what={} whom={}", subject, whom);
     } else if (subject == Subject.REPLACE) {
       var worker = WorkerId.parse(whom);
+      var sentence = "worker %s is replaced: %s".formatted(worker, reason);
+      report.observe(new Observation(RecoveryLog.REPLACING, sentence, Map.of("worker", whom)));
       who.order(worker.node(), new ToAgent.Kill(worker, 0, reason));
     } else {
       var node = new NodeId(whom);

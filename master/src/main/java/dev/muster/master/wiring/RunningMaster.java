@@ -3,6 +3,8 @@ package dev.muster.master.wiring;
 import com.typesafe.config.ConfigFactory;
 import dev.muster.master.cluster.MasterCluster;
 import dev.muster.master.console.ConsoleOutlet;
+import dev.muster.master.console.RecordKeeper;
+import dev.muster.master.console.RunRecord;
 import dev.muster.master.jmx.MasterSnapshot;
 import dev.muster.master.jmx.MusterBeans;
 import dev.muster.master.job.state.JobConfig;
@@ -11,9 +13,12 @@ import dev.muster.master.report.RunFolderOutlet;
 import dev.muster.master.report.RunReport;
 import dev.muster.master.report.SampleCount;
 import dev.muster.master.scheduler.SchedulerDesk;
+import dev.muster.protocol.Generation;
+import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.job.MasterSettings;
 import dev.muster.protocol.job.Revision;
 import dev.muster.protocol.message.ToMasters.Subject;
+import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.MasterAddresses;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.Progress;
@@ -41,6 +46,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
@@ -101,6 +107,7 @@ public final class RunningMaster {
   private volatile MasterCluster cluster;
   private LogThread logHost;
   private volatile SharedLog log;
+  private RecordKeeper keeper;
   private RunReport report;
   private RevisionFile revisions;
 
@@ -207,13 +214,16 @@ public final class RunningMaster {
     var settings = group.isAlone() ? new FolderSettings(folder) : null;
     others = new MasterRelay(group.own(), links, who, answers, outputs, tokens, settings);
     var beans = ManagementFactory.getPlatformMBeanServer();
+    keeper = new RecordKeeper(folder, wanted.job(), who::here);
     var console =
         new ConsoleOutlet(
-            folder, wanted.job(), this::snapshot, others, () -> new MusterBeans(beans, others));
+            folder, keeper, this::snapshot, others, () -> new MusterBeans(beans, others));
     report =
         new RunReport(
+            keeper,
             List.of(RunFolderOutlet.of(folder, wanted.job()), console, others),
             new SampleCount(folder));
+    others.reportsTo(report);
     var clusterHost = new ClusterHost(who, links, report, console);
     report.add(clusterHost);
     cluster = new MasterCluster(group.own(), group.all(), identity.tls(), clusterHost);
@@ -304,7 +314,7 @@ public final class RunningMaster {
     if (subject == Subject.CLUSTER) {
       cluster.received(whole);
     } else if (subject != Subject.LOG) {
-      relayed.execute(() -> others.said(subject, whole, report));
+      relayed.execute(() -> others.said(subject, whole));
     } else if (opened != null) {
       opened.received(whole);
     }
@@ -353,6 +363,7 @@ public final class RunningMaster {
     } else if (term.entries().isEmpty() && !group.isAlone()) {
       CheckpointPlace.requireEmpty(config);
     }
+    noteResume();
     boolean reopen = resumes;
     resumes = false;
     if (tokens != null) {
@@ -382,6 +393,18 @@ public final class RunningMaster {
     return TermShell.start(system, folder, term, host, entries, ifEmpty);
   }
 
+  /**
+   * A master whose supervisor is younger than the record belongs to a new command, so the time
+   * since the record's last line was not allocated. The start of a process is known to a second.
+   */
+  private void noteResume() {
+    long lastMillis = keeper.look(RunRecord::updatedEpochMillis);
+    var began = ProcessHandle.current().parent().flatMap(parent -> parent.info().startInstant());
+    if (lastMillis > 0 && began.filter(at -> at.toEpochMilli() + 1000 > lastMillis).isPresent()) {
+      report.observe(new Observation(Event.RESUMED, "the run is started again", Map.of()));
+    }
+  }
+
   /** A master that is alone counts its starts, because its log may have been deleted or rewound. */
   private long incarnation(SharedLog.Term term) {
     return group.isAlone()
@@ -392,6 +415,8 @@ public final class RunningMaster {
   private List<JobEvent> roundBegins() {
     var first = new ArrayList<JobEvent>();
     first.add(new JobEvent.EpochBegun(seat.livingNodes()));
+    first.add(
+        new JobEvent.GenerationsUsed(new Generation(keeper.look(RunRecord::highestGeneration))));
     first.addAll(JobHost.reached(folder, config));
     if (!wanted.size().equals(config.size())) {
       first.add(wanted.size());

@@ -2,6 +2,11 @@ package dev.muster.master.wiring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.io.IOException;
+import java.nio.file.Path;
+import dev.muster.master.console.RecordKeeper;
+import dev.muster.protocol.run.RunFolder;
+import org.junit.jupiter.api.io.TempDir;
 import dev.muster.master.job.DrivenJob;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.report.RunReport;
@@ -23,10 +28,11 @@ import org.junit.jupiter.api.Test;
 
 class JobHostTest {
   @Test
-  void changeIsReportedByTheNextHealthCheck() {
+  void changeIsReportedByTheNextHealthCheck(@TempDir Path temp) throws IOException {
     var outlet = new RecordingOutlet(new LinkedBlockingDeque<>());
-    var report = new RunReport(List.of(outlet), result -> result);
     var config = DrivenJob.plain(3, 3);
+    var keeper = new RecordKeeper(RunFolder.create(temp.resolve("run")), config.job(), () -> true);
+    var report = new RunReport(keeper, List.of(outlet), result -> result);
     var host =
         new JobHost(
             config,

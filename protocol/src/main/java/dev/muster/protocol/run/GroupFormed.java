@@ -31,6 +31,9 @@ public record GroupFormed(
     long fetched,
     List<String> members,
     boolean tainted) {
+  /** The reason if new masters have taken over a group that lives. */
+  public static final String ADOPTED = "adopted from the previous masters";
+
   private static final String TOPIC = "generation.formed";
   private static final Pattern DECISION =
       Pattern.compile("generation\\.formed: generation (\\d+): (\\d+) workers from step (\\d+):.*");

@@ -25,6 +25,7 @@ import java.util.TreeMap;
  * @param inDoubt the reasons why the trained state may be wrong; empty if there is none
  * @param overhead Muster's own cost; null if no rank has reported any
  * @param utilization null if the framework counts neither tokens nor FLOPs
+ * @param standing by the run's record, from which {@code recoveries} comes too
  */
 public record Progress(
     RunState state,
@@ -47,7 +48,11 @@ public record Progress(
     Map<String, Long> anomalyCounts,
     List<String> inDoubt,
     Overhead overhead,
-    Utilization utilization) {
+    Utilization utilization,
+    Outlook outlook,
+    Standing standing) {
+  /** A master reports at least every four seconds. */
+  private static final double SILENT_SECONDS = 10;
 
   public static final Progress NONE =
       new Progress(
@@ -71,6 +76,8 @@ public record Progress(
           Map.of(),
           List.of(),
           null,
+          null,
+          null,
           null);
 
   public Progress {
@@ -85,6 +92,45 @@ public record Progress(
             ? Map.of()
             : Collections.unmodifiableMap(new TreeMap<>(anomalyCounts));
     inDoubt = inDoubt == null ? List.of() : List.copyOf(inDoubt);
+    outlook = outlook == null ? Outlook.unknown(state) : outlook;
+    standing = standing == null ? Standing.unrecorded(state, step, loss, recoveries) : standing;
+  }
+
+  /** Returns this report with what the record knows. Only a run that trains has a speed. */
+  public Progress recorded(long atEpochMillis, int allRecoveries, Standing byRecord) {
+    boolean trains = byRecord.condition() == Condition.TRAINING;
+    return new Progress(
+        state,
+        detail,
+        generation,
+        step,
+        steps,
+        loss,
+        trains && unitsPerSecond > 0 ? unitsPerSecond : Double.NaN,
+        unit,
+        workers,
+        workersWanted,
+        spares,
+        allRecoveries,
+        atEpochMillis,
+        ranks,
+        spareWorkers,
+        places,
+        anomalies,
+        anomalyCounts,
+        inDoubt,
+        overhead,
+        trains ? utilization : null,
+        outlook,
+        byRecord);
+  }
+
+  /** Returns this report as it is to be shown now, by the clock of its master's host. */
+  public Progress seenAt(long nowEpochMillis) {
+    double silentSeconds = (nowEpochMillis - updatedEpochMillis) / 1e3;
+    return state.terminal() || silentSeconds < SILENT_SECONDS
+        ? this
+        : recorded(updatedEpochMillis, recoveries, standing.after(silentSeconds));
   }
 
   /**

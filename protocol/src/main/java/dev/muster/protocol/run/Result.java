@@ -24,6 +24,7 @@ import java.util.TreeMap;
  * @param anomalyCounts the number of all silent failures by kind
  * @param inDoubt the reasons why the trained state may be wrong; empty if there is none
  * @param overhead Muster's own cost; null if no rank has reported any
+ * @param standing by the run's record, from which {@code recoveries} come too
  */
 public record Result(
     RunState state,
@@ -42,7 +43,8 @@ public record Result(
     List<Anomaly> anomalies,
     Map<String, Long> anomalyCounts,
     List<String> inDoubt,
-    Overhead overhead) {
+    Overhead overhead,
+    Standing standing) {
 
   public Result {
     reason = reason == null ? "" : reason;
@@ -56,6 +58,32 @@ public record Result(
             ? Map.of()
             : Collections.unmodifiableMap(new TreeMap<>(anomalyCounts));
     inDoubt = inDoubt == null ? List.of() : List.copyOf(inDoubt);
+    if (standing == null && state != null) {
+      standing = Standing.unrecorded(state, steps, Double.NaN, recoveries.size());
+    }
+  }
+
+  /** Returns this result with what the files and the record of the run add. */
+  public Result with(long allSteps, Samples counted, List<Recovery> all, Standing byRecord) {
+    return new Result(
+        state,
+        exitCode,
+        reason,
+        allSteps,
+        generations,
+        finalLoss,
+        parametersDigest,
+        report,
+        counted,
+        firstCause,
+        all,
+        checkpointStep,
+        drains,
+        anomalies,
+        anomalyCounts,
+        inDoubt,
+        overhead,
+        byRecord);
   }
 
   /** Returns what a reason says about these doubts; empty if there are none. */

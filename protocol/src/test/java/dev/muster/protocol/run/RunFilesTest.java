@@ -76,7 +76,11 @@ class RunFilesTest {
                 + " 2 (n0/2) lost: SIGKILL\",\"detectMs\":1.0,\"decideMs\":2.0,"
                 + "\"revokeMs\":3.0,\"regroupMs\":4.0,\"stateMs\":5.0,\"firstStepMs\":6.0,"
                 + "\"totalMs\":null,\"stepsRedone\":1,\"kind\":\"spare\"}],\"checkpointStep\":48,"
-                + "\"drains\":[],\"anomalies\":[],\"anomalyCounts\":{},\"inDoubt\":[],\"overhead\":null}");
+                + "\"drains\":[],\"anomalies\":[],\"anomalyCounts\":{},\"inDoubt\":[],\"overhead\":null,"
+                + "\"standing\":{\"condition\":\"FAILED\",\"seconds\":null,\"step\":50,"
+                + "\"stepAgeSeconds\":null,\"stepSeconds\":null,\"remainingSeconds\":null,"
+                + "\"loss\":null,\"notFiniteSince\":0,\"stepsRedone\":0,\"uncountedRestarts\":1,"
+                + "\"goodput\":null}}");
     assertThat(RunFiles.read(file, Result.class)).contains(result);
   }
 

@@ -267,7 +267,8 @@ public final class DrillRun {
       Liveness.check(drill, stepsHalfway, cluster.committed(), this::violated);
     }
     var booked = ledger.close(drill.horizonNs(), cluster.training());
-    var account = booked.withOverhead(drill.costs().overheadIn(booked.of(TimeClass.PRODUCTIVE)));
+    var overheadNs = drill.costs().overheadIn(booked.of(TimeClass.PRODUCTIVE));
+    var account = booked.withProductiveAs(TimeClass.OVERHEAD, overheadNs);
     checks.end(world.nowNs(), account);
     var productive = account.of(TimeClass.PRODUCTIVE);
     long steps = cluster.committed();

@@ -146,7 +146,7 @@ final class Page {
         "All seeds together. A slot stands for a GPU; every nanosecond of every slot has one class,"
             + " and the classes sum to the allocated time. Hours are slot-hours.");
     page.raw("<div class=\"scroll\">")
-        .raw(Waterfall.svg(Waterfall.sum(report.accounts())))
+        .raw(Waterfall.markup(Waterfall.sum(report.accounts())))
         .raw("</div></section>");
   }
 

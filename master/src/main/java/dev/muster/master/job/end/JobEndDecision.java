@@ -106,7 +106,7 @@ public final class JobEndDecision {
 
   /** Whether nothing of this job can have got anywhere yet. */
   private boolean begins(long nowNs) {
-    return state.highest().number() <= 1
+    return state.isFirstAttempt()
         && state.committedStep() <= 0
         && nowNs - state.gatheringSinceNs() < state.spec().startTimeoutNs();
   }

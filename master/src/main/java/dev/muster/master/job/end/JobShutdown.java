@@ -327,6 +327,7 @@ public final class JobShutdown {
         anomalies.anomalies(),
         anomalies.counts(),
         anomalies.doubts(),
-        publication.overhead());
+        publication.overhead(),
+        null);
   }
 }

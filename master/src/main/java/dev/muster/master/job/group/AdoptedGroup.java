@@ -28,8 +28,6 @@ public record AdoptedGroup(
     List<Integer> parts) {
 
   /** How the journal and the console introduce such a group. */
-  static final String REASON = "adopted from the previous masters";
-
   /** Returns the newest group that still has a member on these nodes. */
   public static Optional<AdoptedGroup> of(Collection<ToMaster.Register> nodes) {
     return nodes.stream()

@@ -9,10 +9,12 @@ import dev.muster.master.job.state.JobView;
 import dev.muster.master.job.state.Phase;
 import dev.muster.master.job.state.StepProgress;
 import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.job.TrainingChecks.SpikeRule;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.Anomaly;
 import java.util.LinkedHashSet;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
@@ -59,7 +61,9 @@ public final class BadStepHandler {
     if (job.phase() != Phase.TRAINING || !job.isNewest(told.generation())) {
       return Optional.empty();
     }
-    losses.told(told).ifPresent(text -> fx.note("loss.not-finite", text));
+    var fields =
+        Map.<String, Object>of("step", told.step(), "since", told.steps() == 0 ? 0 : told.since());
+    losses.told(told).ifPresent(text -> fx.note(new Observation("loss.not-finite", text, fields)));
     if (job.hasStandIns()) {
       return stopOrGoOn(losses.decide(job.config().lossRule(), _ -> OptionalLong.empty()), fx);
     }

@@ -272,8 +272,8 @@ public final class GroupFormation {
     noteFormed(reason, steps.asWhole() ? Recovery.UNKNOWN : lost, back, discards, fx);
     seating.formed(former, fx);
     if (recoveries.underWay()) {
-      recoveries.formed(
-          lost > 0 ? Recovery.Kind.RESTART : kind(former, survivors, newcomers), reached, lost);
+      var kind = lost > 0 ? Recovery.Kind.RESTART : kind(former, survivors, newcomers);
+      recoveries.formed(kind, reached, lost, steps.isEndWitnessed() || !survivors.isEmpty());
     }
   }
 
@@ -292,7 +292,7 @@ public final class GroupFormation {
     noteStandIns(reason, fx);
     seating.formed(former, fx);
     if (recoveries.underWay()) {
-      recoveries.formed(Recovery.Kind.RESTART, steps.committed(), 0);
+      recoveries.formed(Recovery.Kind.RESTART, steps.committed(), 0, steps.isEndWitnessed());
     }
   }
 
@@ -343,7 +343,7 @@ public final class GroupFormation {
     saves.adopt(adopted.saveEvery(), order.saveEvery());
     if (state.hasStandIns()) {
       steps.reached(adopted.step());
-      noteStandIns(AdoptedGroup.REASON, fx);
+      noteStandIns(GroupFormed.ADOPTED, fx);
       return;
     }
     parts.told(group, adopted.parts());
@@ -358,7 +358,7 @@ public final class GroupFormation {
                 adopted.step(),
                 0,
                 false,
-                AdoptedGroup.REASON,
+                GroupFormed.ADOPTED,
                 "",
                 0,
                 state.memberNames(),

@@ -18,6 +18,7 @@ import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.message.ToMaster.Milestone;
+import dev.muster.protocol.run.GroupStepped;
 import dev.muster.protocol.run.JobDetail.Doing;
 import java.util.EnumMap;
 import java.util.List;
@@ -47,6 +48,8 @@ public final class GroupStartup {
   private final LayoutChoice layouts;
   private final CommandStore store;
   private final Map<Milestone, RollCall> reached = new EnumMap<>(Milestone.class);
+  private Generation stepped = Generation.NONE; // the newest group that has made a step
+  private long adoptedStep; // that the newest group had made under earlier masters
 
   /**
    * Creates the startup stage for the groups of one job.
@@ -83,7 +86,9 @@ public final class GroupStartup {
   /** The next group is decided; {@link #begin} follows once the journal holds it. */
   void form(List<WorkerId> workers, String reason, Effects<JobEvent> fx) {
     reached.clear();
+    adoptedStep = 0;
     store.countFormerStarts();
+    state.skipUsedGenerations();
     formation.form(workers, reason, fx);
     state.enter(Phase.ORDERED);
     state.awaitDurable(state.group().generation());
@@ -92,6 +97,7 @@ public final class GroupStartup {
   /** Earlier masters have told the nodes, which repeat how far they are. */
   void adopt(AdoptedGroup adopted, Effects<JobEvent> fx) {
     formation.adopt(adopted, fx);
+    adoptedStep = adopted.step();
     store.adopt(adopted.form().meeting());
     state.enter(Phase.ORDERED);
     state.enter(Phase.JOINING);
@@ -226,6 +232,9 @@ public final class GroupStartup {
   void end(Effects<JobEvent> fx) {
     state.enter(Phase.TRAINING);
     says(fx);
+    if (!steps.asWhole()) {
+      noteFirstStep(steps.start() + 1, fx);
+    }
     recoveries.end(state.group(), steps.asWhole(), fx);
   }
 
@@ -234,7 +243,15 @@ public final class GroupStartup {
     confirm(event, fx);
     if (steps.asWhole() && event.milestone() == Milestone.STEPPED && event.step() > 0) {
       steps.reached(event.step());
+      noteFirstStep(event.step(), fx);
       recoveries.scriptStepped(event.step(), fx);
+    }
+  }
+
+  private void noteFirstStep(long step, Effects<JobEvent> fx) {
+    if (!state.isNewest(stepped)) {
+      stepped = state.group().generation();
+      fx.note(new GroupStepped(stepped.number(), Math.max(step, adoptedStep + 1)).observation());
     }
   }
 

@@ -1,5 +1,6 @@
 package dev.muster.master.job.group;
 
+import dev.muster.master.budget.ErrorPlace;
 import dev.muster.master.budget.Failure;
 import dev.muster.master.budget.FailureKind;
 import dev.muster.master.budget.Kill;
@@ -66,7 +67,7 @@ public final class WorkerFailures {
   /** A script that ends with its group has this last word on its steps. */
   void retired(ToMaster.WorkerExited exited) {
     if (job.hasStandIns() && job.isNewest(exited.generation())) {
-      steps.reached(exited.appliedStep());
+      steps.witnessed(exited.appliedStep());
     }
   }
 
@@ -92,13 +93,14 @@ public final class WorkerFailures {
     }
     String text = "%s %s".formatted(describe(worker), how(exited) + exited.remark());
     boolean hasStep = !steps.unseen() && !job.hasStandIns();
-    fx.note(
+    var note =
         WorkerNote.of(
             "worker.exited",
             hasStep ? text + " after step " + Math.max(exited.appliedStep(), 0) : text,
             job.group(),
             worker,
-            steps.unseen() ? -1 : exited.appliedStep()));
+            steps.unseen() ? -1 : exited.appliedStep());
+    fx.note(WorkerNote.withPlace(note, ErrorPlace.in(exited.error())));
     if (worker.condemned()) {
       lostHolders.ended(worker.id);
       return Optional.empty();

@@ -50,6 +50,7 @@ public final class JobJournal {
         new Registration(JobEvent.Revised.class, 244),
         new Registration(JobEvent.PauseRequested.class, 245),
         new Registration(JobEvent.ResizeRequested.class, 246),
-        new Registration(JobEvent.RestRequested.class, 247));
+        new Registration(JobEvent.RestRequested.class, 247),
+        new Registration(JobEvent.GenerationsUsed.class, 248));
   }
 }

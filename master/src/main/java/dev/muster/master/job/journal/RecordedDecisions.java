@@ -5,8 +5,10 @@ import dev.muster.protocol.core.Buggify;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.core.ForwardingEffects;
 import dev.muster.protocol.core.Observation;
+import dev.muster.protocol.run.GroupStepped;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 
 /**
  * Passes effects on and keeps the notes, so that the journal holds each input with what was decided
@@ -34,9 +36,16 @@ public final class RecordedDecisions extends ForwardingEffects<JobEvent> {
 
   /**
    * What the journal keeps of a note: of a recovery all but the split into phases, one of which is
-   * measured while it is decided; of a group also a hash of who has which rank.
+   * measured while it is decided; of a group also a hash of who has which rank. A group's first
+   * step decides nothing.
    */
-  static String decision(Observation observation) {
+  static Optional<String> decision(Observation observation) {
+    return Optional.of(observation)
+        .filter(note -> !note.topic().equals(GroupStepped.TOPIC))
+        .map(RecordedDecisions::text);
+  }
+
+  private static String text(Observation observation) {
     var fields = observation.fields();
     return switch (observation.topic()) {
       case "recovery.done" ->
@@ -55,7 +64,7 @@ public final class RecordedDecisions extends ForwardingEffects<JobEvent> {
 
   @Override
   public void note(Observation observation) {
-    decisions.add(decision(observation));
+    decision(observation).ifPresent(decisions::add);
     super.note(observation);
   }
 

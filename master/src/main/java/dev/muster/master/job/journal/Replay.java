@@ -35,7 +35,7 @@ public final class Replay implements Effects<JobEvent> {
 
   @Override
   public void note(Observation observation) {
-    decisions.add(RecordedDecisions.decision(observation));
+    RecordedDecisions.decision(observation).ifPresent(decisions::add);
   }
 
   @Override

@@ -116,8 +116,8 @@ public final class CheckpointCommit implements Rounds.Port {
 
   /** A checkpoint beside those that are due by time. */
   public void requested(JobEvent.CheckpointRequested request, Effects<JobEvent> fx) {
-    var refusal = refusal(fx.nowNs());
-    var step = refusal.isEmpty() ? rounds.now(fx) : OptionalLong.empty();
+    var refusal = refusal();
+    var step = refusal.isEmpty() ? saveSoon(fx) : OptionalLong.empty();
     var text =
         step.isPresent()
             ? "step %d will be saved to storage, or a later step if a node has already passed it"
@@ -134,13 +134,24 @@ public final class CheckpointCommit implements Rounds.Port {
     if (job.committedStep() >= job.spec().lastStep() && !job.ending()) {
       postponed = job.group().generation();
       askForLast(fx);
-    } else if (refusal(fx.nowNs()).isEmpty()) {
-      rounds.now(fx);
+    } else if (canSave()) {
+      saveSoon(fx);
     }
   }
 
+  /** Returns the step that is on its way, after beginning a round unless one is about to end. */
+  private OptionalLong saveSoon(Effects<JobEvent> fx) {
+    var underWay = rounds.underWaySoon(fx.nowNs());
+    return underWay.isPresent() ? underWay : rounds.now(fx);
+  }
+
+  /** Returns whether a request for a checkpoint would be accepted now. */
+  public boolean canSave() {
+    return refusal().isEmpty();
+  }
+
   /** Why nothing can be brought to storage now. */
-  private Optional<String> refusal(long nowNs) {
+  private Optional<String> refusal() {
     if (!settings().persists()) {
       return Optional.of(
           "checkpoints are off: muster.checkpoint.memory-every or muster.checkpoint.persist is 0");
@@ -151,13 +162,7 @@ public final class CheckpointCommit implements Rounds.Port {
     if (job.restartsAsWhole() && !job.files().durable()) {
       return Optional.of("the script does not recover in place, so only it can save its state");
     }
-    if (!persists()) {
-      return Optional.of(UNSHARED);
-    }
-    var underWay = rounds.underWaySoon(nowNs);
-    return underWay.isPresent()
-        ? Optional.of("step %d is already being saved to storage".formatted(underWay.getAsLong()))
-        : Optional.empty();
+    return persists() ? Optional.empty() : Optional.of(UNSHARED);
   }
 
   /** A node has written its shards, or failed to. */

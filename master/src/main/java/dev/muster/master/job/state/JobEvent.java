@@ -38,6 +38,9 @@ public sealed interface JobEvent {
    */
   record EpochBegun(List<NodeId> nodes) implements JobEvent {}
 
+  /** The run's record has generations up to this one. */
+  record GenerationsUsed(Generation highest) implements JobEvent {}
+
   /** The nodes that are believed to live by now; others are no longer waited for. */
   record NodesAlive(List<NodeId> nodes) implements JobEvent {}
 

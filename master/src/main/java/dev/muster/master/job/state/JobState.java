@@ -27,6 +27,7 @@ public final class JobState implements JobSize, JobHistory {
   private Group group = Group.NONE;
   private MemberNames memberNames = new MemberNames(group);
   private Generation highest = Generation.NONE;
+  private Generation used = Generation.NONE; // by earlier starts of the run
   private Generation awaited; // see awaitDurable; null: none
   private boolean sharded;
   private FileSnapshots files = FileSnapshots.NONE;
@@ -138,7 +139,7 @@ public final class JobState implements JobSize, JobHistory {
     return continuesAfterSave;
   }
 
-  /** Whether an operator wants that no group trains. */
+  @Override
   public boolean paused() {
     return paused;
   }
@@ -199,6 +200,21 @@ public final class JobState implements JobSize, JobHistory {
   @Override
   public void seen(Generation generation) {
     highest = highest.isBefore(generation) ? generation : highest;
+  }
+
+  /** Notes the highest generation in the run's record, of which the journal may know nothing. */
+  public void used(Generation generation) {
+    used = generation;
+  }
+
+  /** Called only just before a group is formed, since until then that group counts as the first. */
+  public void skipUsedGenerations() {
+    seen(used);
+  }
+
+  /** Returns whether this start of the run has formed at most one group. */
+  public boolean isFirstAttempt() {
+    return !used.next().isBefore(highest);
   }
 
   /** What is decided goes on only once the journal holds that this generation is formed. */

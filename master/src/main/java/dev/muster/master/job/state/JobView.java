@@ -56,6 +56,14 @@ public interface JobView {
   /** Returns what such a script keeps in snapshots. */
   FileSnapshots files();
 
+  /** Returns whether the ranks can stop for a while without losing steps. */
+  default boolean keepsStateAtHalt() {
+    return !hasStandIns() || files().durable();
+  }
+
+  /** Returns whether an operator wants that no group trains. */
+  boolean paused();
+
   /** Each worker holds a part of the state. */
   boolean sharded();
 

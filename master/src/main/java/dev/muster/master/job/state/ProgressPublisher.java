@@ -4,11 +4,13 @@ import dev.muster.master.job.fleet.Fleet;
 import dev.muster.master.job.fleet.Worker;
 import dev.muster.protocol.Member;
 import dev.muster.protocol.core.Effects;
+import dev.muster.protocol.run.Outlook;
 import dev.muster.protocol.run.Overhead;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.RunState;
 import java.util.List;
 import java.util.Map;
+import java.util.function.BooleanSupplier;
 
 /** Makes of all that a job knows what operators read of it while it runs. */
 public final class ProgressPublisher {
@@ -19,6 +21,8 @@ public final class ProgressPublisher {
   private final Recoveries recoveries;
   private final Stragglers stragglers;
   private final AnomalyLog anomalies;
+  private final SavePacing saves;
+  private final transient BooleanSupplier canSave;
 
   /** Creates the publisher for one job. */
   public ProgressPublisher(
@@ -28,7 +32,9 @@ public final class ProgressPublisher {
       StatusLine status,
       Recoveries recoveries,
       Stragglers stragglers,
-      AnomalyLog anomalies) {
+      AnomalyLog anomalies,
+      SavePacing saves,
+      BooleanSupplier canSave) {
     this.job = job;
     this.fleet = fleet;
     this.figures = figures;
@@ -36,6 +42,8 @@ public final class ProgressPublisher {
     this.recoveries = recoveries;
     this.stragglers = stragglers;
     this.anomalies = anomalies;
+    this.saves = saves;
+    this.canSave = canSave;
   }
 
   /** The job goes on. */
@@ -78,7 +86,21 @@ public final class ProgressPublisher {
         anomalies.counts(),
         anomalies.doubts(),
         overhead(),
-        runState == RunState.RUNNING ? figures.utilization() : null);
+        runState == RunState.RUNNING ? figures.utilization() : null,
+        outlook(),
+        null);
+  }
+
+  private Outlook outlook() {
+    boolean hasSnapshots = saves.every() > 0 && (!job.restartsAsWhole() || job.files().durable());
+    long due = hasSnapshots ? job.committedStep() / saves.common() * saves.common() : 0;
+    return new Outlook(
+        job.paused(),
+        recoveries.followsFailure(),
+        job.phase() == Phase.TRAINING && job.keepsStateAtHalt(),
+        canSave.getAsBoolean(),
+        !job.restartsAsWhole() && job.group().worldSize() > 1 && !saves.lacksReplicas(),
+        hasSnapshots ? Math.max(job.startStep(), due) : Outlook.NO_SNAPSHOTS);
   }
 
   private static Progress.Rank spare(Worker worker) {

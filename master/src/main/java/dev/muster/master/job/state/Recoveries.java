@@ -78,6 +78,11 @@ public final class Recoveries {
     return clock != null;
   }
 
+  /** Returns whether a failure has ended a group, and no step has followed. */
+  boolean followsFailure() {
+    return clock != null && !clock.grows;
+  }
+
   /** Why the group ends or has ended; only while one is under way. */
   public String cause() {
     return clock.cause().text();
@@ -160,9 +165,13 @@ public final class Recoveries {
     clock.revoked(nowNs);
   }
 
-  /** The next group is chosen. */
-  public void formed(Recovery.Kind kind, long reached, long stepsLost) {
-    clock.formed(kind, reached, stepsLost);
+  /**
+   * The next group is chosen.
+   *
+   * @param isExact false if the former group may have made steps beyond {@code reached}
+   */
+  public void formed(Recovery.Kind kind, long reached, long stepsLost, boolean isExact) {
+    clock.formed(kind, reached, stepsLost, isExact);
   }
 
   /** All nodes of the next group have. */
@@ -207,7 +216,7 @@ public final class Recoveries {
       restarted(ended, group.generation(), fx);
     } else {
       var recovery = ended.report(group.generation(), evidence.behind(ended.revoked));
-      add(recovery, text(recovery), fields(recovery, ended.cause()), fx);
+      add(recovery, text(recovery), fields(recovery, ended), fx);
     }
   }
 
@@ -223,10 +232,10 @@ public final class Recoveries {
       clock = restart;
       // Ranks that outlive the failed one may make further steps, which only they can count.
       text += "it had reached step %d when it last reported".formatted(restart.reachedBefore());
-      fx.note("recovery.restarted", text);
+      fx.note(new Observation("recovery.restarted", text, fields(recovery, restart)));
     } else {
       text += "when it trains again, and how many steps it redoes, is not known";
-      add(recovery, text, fields(recovery, restart.cause()), fx);
+      add(recovery, text, fields(recovery, restart), fx);
     }
   }
 
@@ -236,7 +245,7 @@ public final class Recoveries {
       return;
     }
     var recovery = clock.reportFirstStep(step, fx.nowNs(), evidence.behind(clock.revoked));
-    var fields = fields(recovery, clock.cause());
+    var fields = fields(recovery, clock);
     fields.put("scriptStep", step);
     clock = null;
     add(recovery, text(recovery), fields, fx);
@@ -274,9 +283,11 @@ public final class Recoveries {
     };
   }
 
-  private static Map<String, Object> fields(Recovery r, GroupEndCause cause) {
+  private static Map<String, Object> fields(Recovery r, RecoveryClock clock) {
     var fields = new LinkedHashMap<String, Object>();
     fields.put("generation", r.generation());
+    fields.put("revoked", clock.revoked.number());
+    fields.put("cause", r.cause());
     fields.put("kind", r.kind().name());
     fields.put("totalMs", r.totalMs());
     fields.put("detectMs", r.detectMs());
@@ -288,8 +299,8 @@ public final class Recoveries {
       fields.put("firstStepMs", r.firstStepMs());
     }
     fields.put("stepsRedone", r.stepsRedone());
-    if (cause.worker() != null) {
-      fields.put("worker", cause.worker().toString());
+    if (clock.cause().worker() != null) {
+      fields.put("worker", clock.cause().worker().toString());
     }
     return fields;
   }

@@ -26,6 +26,7 @@ public final class RecoveryClock {
   private Recovery.Kind kind = Recovery.Kind.REBUILD;
   private long stepsLost;
   private long reachedBefore;
+  private boolean isCounted = true; // no rank can have got beyond reachedBefore unseen
   private int incidents = 1;
   private Generation restarted; // runs the script again, and has made no step; null: none does
 
@@ -96,12 +97,13 @@ public final class RecoveryClock {
   }
 
   /** The next group is formed, this many steps behind the one that training had reached. */
-  public void formed(Recovery.Kind kind, long reached, long stepsLost) {
+  public void formed(Recovery.Kind kind, long reached, long stepsLost, boolean isExact) {
     // A rollback, or a replacement, stands even if the group that made it ends before its step.
     if (!lostSteps() && kind != Recovery.Kind.REBUILD) {
       this.kind = kind;
     }
     this.stepsLost = Math.max(this.stepsLost, stepsLost);
+    isCounted = reached > reachedBefore ? isExact : isCounted;
     reachedBefore = Math.max(reachedBefore, reached);
   }
 
@@ -159,7 +161,7 @@ public final class RecoveryClock {
         ms(restoredNs - joinedNs),
         firstMs,
         ms(detectNs + steppedNs - heardNs),
-        redone,
+        isCounted ? redone : Recovery.UNKNOWN,
         kind);
   }
 

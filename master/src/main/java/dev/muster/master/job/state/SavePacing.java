@@ -156,13 +156,17 @@ public final class SavePacing {
     return hasBudget() && step > chosenAtStep && step % every != 0;
   }
 
+  /** Returns whether some rank holds a part of the state that no other has. */
+  boolean lacksReplicas() {
+    return job.sharded() && !parts.replicated();
+  }
+
   private SaveInterval decide(Cost cost, FailureRate rate) {
-    boolean lacksReplicas = job.sharded() && !parts.replicated();
     if (hasBudget()) {
-      int fewest = lacksReplicas ? 1 : SaveInterval.decide(cost, rate, every).steps();
+      int fewest = lacksReplicas() ? 1 : SaveInterval.decide(cost, rate, every).steps();
       return budget().interval(cost, rate, fewest, longestNs());
     }
-    return lacksReplicas
+    return lacksReplicas()
         ? SaveInterval.withoutReplicas(cost, rate, every)
         : SaveInterval.decide(cost, rate, every);
   }

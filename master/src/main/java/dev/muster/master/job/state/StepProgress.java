@@ -16,6 +16,7 @@ public final class StepProgress {
   private SkippedBatches skipped = SkippedBatches.NONE; // since training went back
   private boolean lastTold; // by a member of the group that has ended
   private boolean someStopped; // a member of the newest group has left it
+  private boolean witnessed;
   private long told; // newest that agents knew of when they registered
   private boolean someRestored; // a node has told that its members hold the state of the group
   private boolean asWhole;
@@ -71,6 +72,17 @@ public final class StepProgress {
     someStopped = true;
   }
 
+  /** A rank that has ended, or the ranks' logs, tell the last step of the newest group. */
+  public void witnessed(long step) {
+    reached(step);
+    witnessed |= step > 0;
+  }
+
+  /** Returns whether the steps that the next group makes again can be counted. */
+  public boolean isEndWitnessed() {
+    return someStopped || witnessed;
+  }
+
   /** Returns whether {@link #committed} is the newest group's last step, or a few before. */
   public boolean isEndKnown() {
     return someStopped;
@@ -122,6 +134,7 @@ public final class StepProgress {
     lastTold = false;
     someRestored = false;
     someStopped = false;
+    witnessed = false;
     usualStepNs = 0;
   }
 

@@ -3,7 +3,9 @@ package dev.muster.master.job.state;
 import dev.muster.master.job.fleet.Worker;
 import dev.muster.protocol.Group;
 import dev.muster.protocol.core.Observation;
+import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Optional;
 
 /** Makes events that tell of one worker: who, where and at which step, beside their sentence. */
 public final class WorkerNote {
@@ -30,5 +32,12 @@ public final class WorkerNote {
             group.rankOf(worker.id).orElse(-1),
             "step",
             step));
+  }
+
+  /** Returns the event with the file and line of the worker's error, if these are known. */
+  public static Observation withPlace(Observation note, Optional<String> place) {
+    var fields = new LinkedHashMap<>(note.fields());
+    place.ifPresent(known -> fields.put("place", known));
+    return new Observation(note.topic(), note.text(), fields);
   }
 }

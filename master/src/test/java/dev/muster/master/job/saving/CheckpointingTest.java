@@ -494,9 +494,9 @@ class CheckpointingTest {
                     + ordered()
                     + " will be saved to storage, or a later step if a node has"
                     + " already passed it"));
-    var again = job.checkpointRequested();
-    assertThat(again.accepted()).isFalse();
-    assertThat(again.text()).isEqualTo("step " + ordered() + " is already being saved to storage");
+    int orders = job.persists().size();
+    assertThat(job.checkpointRequested().text()).isEqualTo(answer.text());
+    assertThat(job.persists()).as("the same round serves both requests").hasSize(orders);
     written(A, ordered(), "", false);
     written(B, ordered(), "", false);
     job.says(A, new ToMaster.CheckpointCommitted(A, generation(), ordered(), ""));
@@ -513,7 +513,7 @@ class CheckpointingTest {
     assertThat(step).as("the next snapshot is step 120").isBetween(107L, 112L);
     assertThat(answer).startsWith("step " + step + " will be saved to storage");
     assertThat(job.saveOrders()).last().isEqualTo(new ToAgent.SaveEvery(generation(), (int) step));
-    assertThat(job.checkpointRequested().accepted()).as("it is on its way").isFalse();
+    assertThat(job.checkpointRequested().text()).as("it is on its way").isEqualTo(answer);
     written(A, step, "", true);
     assertThat(ordered()).as("node A was past it").isGreaterThan(step);
     step = ordered();

@@ -1,0 +1,227 @@
+package dev.muster.master.account;
+
+import dev.muster.protocol.run.Event;
+import java.math.BigInteger;
+import java.util.OptionalLong;
+
+/**
+ * Divides the time of a run's groups into steps that count, the step that a failure has cut short,
+ * and time without a step. The ledger books a group's time as productive until it is corrected
+ * here. One thread.
+ */
+final class GroupTime {
+  private static final long MS = 1_000_000L;
+
+  /** The master hears of a step with the next heartbeat, and reports it at its next look. */
+  private static final long LATE_NS_MAX = 2000 * MS;
+
+  private final Ledger ledger;
+  private final History history;
+  private long generation;
+  private OptionalLong startStep = OptionalLong.empty(); // empty: the script chooses it
+  private long formedNs;
+  private boolean reportsSteps; // some group of the run has
+  private Training training = new Training(); // that trains, or has trained last
+  private Training former = training; // the last one before it that has counted its steps
+
+  private static final class Training {
+    boolean countsSteps;
+    boolean hasStepped; // as its master has told, which that of an earlier release has not
+    boolean waits; // for a step that is overdue
+    boolean hasExited; // with 0, so that its last step is known
+    long members;
+    long sinceNs; // later by the time without a step
+    long startStep;
+    long step; // newest known
+    long steppedNs; // when it was committed
+    long earlierStep; // known before that one
+    long earlierNs;
+    long stoppedNs;
+    long inFlightNs; // on the step that did not commit
+
+    void begin(long after, long nowNs) {
+      startStep = step = earlierStep = after;
+      sinceNs = steppedNs = earlierNs = nowNs;
+    }
+
+    /**
+     * Records that a newer step was committed by {@code byNs}, at an unknown time. Assumes the pace
+     * of the earlier steps, but a commit at least half a step ago.
+     */
+    void committed(long newer, long byNs) {
+      if (newer <= step) {
+        return;
+      }
+      long latestNs = byNs - (byNs - sinceNs) / (2 * (newer - startStep) + 1);
+      double paceNs = step > startStep ? paceNs() : Double.MAX_VALUE;
+      steppedNs = (long) Math.clamp(steppedNs + paceNs * (newer - step), sinceNs, latestNs);
+      step = newer;
+    }
+
+    double paceNs() {
+      return step > startStep ? (double) (steppedNs - sinceNs) / (step - startStep) : 0;
+    }
+
+    /** The last step before a wait was heard of late, unlike a step that others have followed. */
+    void beginsToWait() {
+      if (!waits && earlierStep > startStep) {
+        double paceNs = (double) (earlierNs - sinceNs) / (earlierStep - startStep);
+        long dueNs = earlierNs + (long) (paceNs * (step - earlierStep));
+        steppedNs = Math.clamp(dueNs, steppedNs - LATE_NS_MAX, steppedNs);
+      }
+      waits = true;
+    }
+  }
+
+  GroupTime(Ledger ledger, History history) {
+    this.ledger = ledger;
+    this.history = history;
+  }
+
+  /** Takes the next group; its start is empty if the script chooses where it resumes. */
+  void formed(long next, OptionalLong start, long nowNs) {
+    generation = next;
+    startStep = start;
+    formedNs = nowNs;
+    former = training.countsSteps ? training : former;
+    start.ifPresent(this::continuesAfter);
+  }
+
+  /** The former group has committed this step, which may be more than was known at its end. */
+  private void continuesAfter(long step) {
+    if (former.inFlightNs > 0 && step > former.step) {
+      former.committed(step, former.stoppedNs);
+      long lessNs = Math.max(0, former.inFlightNs - (former.stoppedNs - former.steppedNs));
+      ledger.reclassify(TimeClass.REDONE, TimeClass.PRODUCTIVE, former.members, lessNs);
+      former.inFlightNs -= lessNs;
+    }
+  }
+
+  /** The newest group has begun with so many members. */
+  void trains(int members, long nowNs) {
+    ledger.opened(nowNs, generation, members); // none has ended since, or another group is formed
+    ledger.trains(nowNs, generation, startStep.orElse(Long.MAX_VALUE));
+    history.trains(nowNs, generation, startStep.orElse(0));
+    training = new Training();
+    training.members = ledger.members();
+    training.countsSteps = startStep.isPresent();
+    training.begin(startStep.orElse(0), nowNs);
+  }
+
+  /** The newest group has made its first step, which belongs to a restarted script's start. */
+  void stepped(long step, long nowNs) {
+    reportsSteps = true;
+    if (ledger.members() > 0 && !training.hasStepped) {
+      training.hasStepped = true;
+      training.steppedNs = training.sinceNs;
+      withoutStep(TimeClass.START, nowNs, nowNs);
+      continuesAfter(step - 1);
+      ledger.trains(nowNs, generation, step - 1);
+      training.countsSteps = true;
+      training.begin(step, nowNs);
+    }
+  }
+
+  /** Takes the newest step of a sample, and whether the next one is overdue. */
+  void sampled(long step, long steppedNs, boolean waits, long nowNs) {
+    if (ledger.members() == 0 || !training.countsSteps) {
+      return;
+    }
+    if (step > training.step) {
+      if (training.waits) {
+        long stepsNs = (long) (training.paceNs() * (step - training.step));
+        withoutStep(TimeClass.SCRIPT, Math.min(nowNs, steppedNs) - stepsNs, nowNs);
+      }
+      training.earlierStep = training.step;
+      training.earlierNs = training.steppedNs;
+      training.step = step;
+      training.steppedNs = Math.clamp(steppedNs, training.steppedNs, nowNs);
+    }
+    if (waits) {
+      training.beginsToWait();
+    }
+  }
+
+  /** A member has exited after this step. */
+  void exited(long step, boolean isThrough, long nowNs) {
+    if (ledger.members() > 0 && training.countsSteps) {
+      training.committed(step, nowNs);
+      training.hasExited = isThrough;
+    }
+  }
+
+  /** Books the time from the newest step on as another class. */
+  private void withoutStep(TimeClass what, long untilNs, long nowNs) {
+    long ns = Math.max(0, untilNs - training.steppedNs);
+    ledger.advance(nowNs);
+    ledger.reclassify(TimeClass.PRODUCTIVE, what, training.members, ns);
+    history.interrupt(new History.Band(training.steppedNs, training.steppedNs + ns, what));
+    training.sinceNs += ns;
+    training.earlierNs += ns;
+    training.steppedNs += ns;
+    training.waits = false;
+  }
+
+  /** Returns the time since the newest step if no step is being made; otherwise an empty band. */
+  History.Band gap(long nowNs) {
+    boolean starts = reportsSteps && !training.countsSteps;
+    boolean isOpen = ledger.members() > 0 && (starts || training.waits);
+    return new History.Band(
+        isOpen ? training.steppedNs : nowNs, nowNs, starts ? TimeClass.START : TimeClass.SCRIPT);
+  }
+
+  /** Returns the account with the {@link #gap}, which the ledger has yet to hear of. */
+  Account withGap(Account booked, long nowNs) {
+    var gap = gap(nowNs);
+    var ns = BigInteger.valueOf(gap.toNs() - gap.fromNs());
+    return booked.withProductiveAs(gap.what(), ns.multiply(BigInteger.valueOf(training.members)));
+  }
+
+  /** Ends the training of the newest group, if it trains. */
+  void stop(boolean jobEnds, long nowNs) {
+    if (ledger.members() == 0) {
+      return;
+    }
+    var gap = gap(nowNs);
+    if (training.hasExited && jobEnds) {
+      withoutStep(TimeClass.SCRIPT, nowNs, nowNs);
+    } else if (gap.fromNs() < nowNs && (jobEnds || !training.countsSteps)) {
+      withoutStep(gap.what(), nowNs, nowNs);
+    }
+    long trainedNs = training.countsSteps ? nowNs - training.sinceNs : 0;
+    long steps = Math.max(jobEnds && trainedNs > 0 ? 1 : 0, training.step - training.startStep);
+    training.stoppedNs = nowNs;
+    training.inFlightNs = jobEnds ? 0 : Math.clamp(nowNs - training.steppedNs, 0, trainedNs);
+    long stepNs = steps == 0 ? 0 : (trainedNs - training.inFlightNs) / steps;
+    long start = training.startStep;
+    var trained = new FleetListener.Trained(start, start + steps, stepNs, trainedNs, trainedNs, 0);
+    ledger.stopped(nowNs, generation, trained);
+    history.stopped(nowNs, generation, trained);
+    ledger.revoked(nowNs, 0, generation); // who tells it knows it
+    history.revoked(nowNs, 0, generation);
+  }
+
+  /** The newest group trains, and its master tells the phases of the recovery before. */
+  void recovered(Event recovery) {
+    long detectNs = Math.min(ns(recovery, "detectMs"), former.inFlightNs);
+    ledger.reclassify(TimeClass.REDONE, TimeClass.DETECT, former.members, detectNs);
+    former.inFlightNs = 0;
+    long members = ledger.members();
+    boolean isOfRestart = recovery.fields().containsKey("scriptStep");
+    if (members == 0 || startStep.isEmpty() || isOfRestart || training.sinceNs < formedNs) {
+      return;
+    }
+    long joinsNs = training.sinceNs - formedNs;
+    long firstStepNs = Math.min(ns(recovery, "firstStepMs"), joinsNs);
+    long stateNs = Math.min(ns(recovery, "stateMs"), joinsNs - firstStepNs);
+    ledger.reclassify(TimeClass.REGROUP, TimeClass.RESTORE, members, stateNs);
+    ledger.reclassify(TimeClass.REGROUP, TimeClass.PRODUCTIVE, members, firstStepNs);
+    training.sinceNs -= firstStepNs;
+    training.startStep = startStep.getAsLong();
+    history.began(training.sinceNs - stateNs, training.sinceNs);
+  }
+
+  private static long ns(Event event, String name) {
+    return Math.max(0, (long) (event.decimal(name) * MS));
+  }
+}

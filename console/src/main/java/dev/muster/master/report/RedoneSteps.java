@@ -1,0 +1,60 @@
+package dev.muster.master.report;
+
+import dev.muster.protocol.run.Event;
+import dev.muster.protocol.run.GroupFormed;
+import dev.muster.protocol.run.GroupStepped;
+import dev.muster.protocol.run.Recovery;
+
+/**
+ * Counts the committed steps that a run has given up: in recoveries, at planned changes of its
+ * group, and between two of its commands. One thread.
+ */
+final class RedoneSteps {
+  private long counted;
+  private int uncounted;
+  private long reached; // by the newest group that has made a step
+  private boolean hasEnded; // in order, so that the last step is known
+  private boolean mayBeFurther; // than reached, because all processes were killed
+  private long newest; // of the newest group, and included in the sum
+
+  void event(Event event) {
+    switch (event.topic()) {
+      case "job.ending" -> hasEnded = true;
+      case Event.RESUMED -> mayBeFurther |= !hasEnded && reached > 0;
+      case "generation.formed" -> {
+        hasEnded = false;
+        newest = 0;
+        GroupFormed.in(event).ifPresent(group -> reached(group.startStep() + group.lostSteps()));
+      }
+      case GroupStepped.TOPIC -> {
+        long step = event.number("step", 0);
+        replaceNewest(mayBeFurther ? Recovery.UNKNOWN : Math.max(0, reached - (step - 1)));
+        reached = step;
+        mayBeFurther = false;
+      }
+      case "recovery.done" -> replaceNewest(event.number("stepsRedone", Recovery.UNKNOWN));
+      default -> {} // says nothing of steps
+    }
+  }
+
+  /** A group has committed this step. */
+  void reached(long step) {
+    reached = Math.max(reached, step);
+  }
+
+  /** A recovery has the last word of the ranks, which the samples may lack. */
+  private void replaceNewest(long steps) {
+    counted += Math.max(0, steps) - Math.max(0, newest);
+    uncounted += (steps < 0 ? 1 : 0) - (newest < 0 ? 1 : 0);
+    newest = steps;
+  }
+
+  long counted() {
+    return counted;
+  }
+
+  /** Returns the number of restarts whose redone steps are not known. */
+  int uncounted() {
+    return uncounted;
+  }
+}
