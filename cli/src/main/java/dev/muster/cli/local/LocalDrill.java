@@ -97,7 +97,8 @@ public final class LocalDrill {
   }
 
   /** The run's own page says both, too. */
-  private static void beside(RunFolder run, PredictedMeasured compared) throws IOException {
+  private static void beside(RunFolder run, PredictedMeasured compared)
+      throws IOException, InterruptedException {
     var figures = new ArrayList<Predicted.Figure>();
     compared
         .totals()

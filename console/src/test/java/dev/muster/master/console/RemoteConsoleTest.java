@@ -18,13 +18,25 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class RemoteConsoleTest {
+  private record Silent() implements Console.Published {
+    @Override
+    public Console.Shown newest() {
+      return null;
+    }
+
+    @Override
+    public boolean awaitEnd(long seconds) {
+      return false;
+    }
+  }
+
   @Test
   void givenCallers_whenTheyAsk_thenOnlyTheHolderOfTheAuthorityIsServed(@TempDir Path temp)
       throws IOException {
     var folder = RunFolder.create(temp.resolve("r1"));
     Secret.random().write(folder.authority());
     var loopback = InetAddress.ofLiteral("127.0.0.1");
-    try (var _ = Console.open(folder, () -> null, null);
+    try (var _ = Console.open(folder, new Silent(), null);
         var _ = RemoteConsole.open(folder, loopback, port -> "127.0.0.1:" + port)) {
       var address = Files.readString(folder.remoteConsole());
       var authority = RemoteConsole.authority(folder);
