@@ -111,7 +111,6 @@ class TrueRecordTest {
 
   private void disturb(Disturbance kind) throws Exception {
     switch (kind) {
-      case KILL, ERROR -> {} // by the script
       case PAUSE -> {
         run.order("pause");
         run.await(Condition.PAUSED);
@@ -129,6 +128,7 @@ class TrueRecordTest {
         run.loseRunFolder();
         start();
       }
+      default -> {} // the script kills itself or raises the error
     }
   }
 

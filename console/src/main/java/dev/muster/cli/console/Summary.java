@@ -25,6 +25,8 @@ public final class Summary {
   private Summary() {}
 
   /**
+   * Returns the lines with the result's own exit code.
+   *
    * @param folder how the user names the run folder
    */
   public static List<String> lines(Result result, String folder) {
@@ -32,6 +34,8 @@ public final class Summary {
   }
 
   /**
+   * Returns the lines with another exit code.
+   *
    * @param exitCode the command's exit code, which a signal may have decided
    */
   public static List<String> lines(Result result, int exitCode, String folder) {

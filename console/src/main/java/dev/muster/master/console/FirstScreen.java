@@ -69,7 +69,6 @@ record FirstScreen(RunView view, LostWorkerOutput words) {
 
   private void headline(Html page) {
     var job = view.job();
-    var result = view.result();
     var inDoubt = AnomalyPart.of(view).inDoubt();
     page.raw("<h1>");
     if (!inDoubt.isEmpty()) {
@@ -78,6 +77,7 @@ record FirstScreen(RunView view, LostWorkerOutput words) {
     if (job != null && job.standing().notFiniteSince() > 0) {
       page.add("<mark>Loss {}</mark> ", StandingText.loss(job.standing()));
     }
+    var result = view.result();
     if (result != null) {
       var how = StandingText.word(Condition.of(result.state()));
       page.add("{}: {}</h1>", capitalized(how), result.reason());
@@ -117,7 +117,7 @@ record FirstScreen(RunView view, LostWorkerOutput words) {
       case RUNNING -> facts("The script has reported no step.", page);
       case WAITING_FOR_STEP -> facts("The stack of a rank shows where it is.", page);
       case TRAINING -> facts(job.slowRank(), page);
-      case STARTING, RECOVERING, PAUSED, ENDING ->
+      default ->
           facts(
               job.state().equals("RUNNING") && condition != Condition.ENDING
                   ? "The script runs, and has made no step yet."
@@ -141,7 +141,6 @@ record FirstScreen(RunView view, LostWorkerOutput words) {
 
   private void progress(JobStatus job, Html page) {
     Standing now = job.standing();
-    var of = job.totalSteps() > 0 ? " of " + Words.count(job.totalSteps()) : "";
     var more = new ArrayList<String>();
     more.add(StandingText.speed(now, job.unitsPerSecond(), job.unit()));
     if (now.remainingSeconds() > 0) {
@@ -151,6 +150,7 @@ record FirstScreen(RunView view, LostWorkerOutput words) {
       more.add(StandingText.seconds(now.stepAgeSeconds()) + " ago");
     }
     more.removeIf(String::isEmpty);
+    var of = job.totalSteps() > 0 ? " of " + Words.count(job.totalSteps()) : "";
     var step = job.step() == 0 ? "none seen" : Words.count(job.step()) + of;
     answer("Step", step, isStale(), String.join(", ", more), page);
   }

@@ -100,7 +100,7 @@ public final class RunPage {
     var anomalies = AnomalyPart.of(view);
     parts.put("anomalies", kept.part("anomalies", anomalies, anomalies::markup));
     parts.put("loss", kept.part("loss", view.curve(), this::loss));
-    parts.put("time", kept.part("time", moment, this::time));
+    parts.put("time", kept.part("time", moment, this::goodput));
     parts.put("timeline", kept.part("timeline", moment, this::timeline));
     parts.put(
         "recoveries",
@@ -143,7 +143,7 @@ public final class RunPage {
 
   // ---- where the time went
 
-  private String time() {
+  private String goodput() {
     var account = record.account();
     if (account.allocated().signum() == 0) {
       return "";

@@ -159,6 +159,8 @@ public interface JobMXBean {
       long stepsRedone) {}
 
   /**
+   * A rank of the current group.
+   *
    * @param lagSteps behind the furthest rank, -1 when unknown
    */
   record RankRow(int rank, String worker, String node, long pid, long step, long lagSteps) {}

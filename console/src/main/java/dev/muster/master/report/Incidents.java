@@ -33,6 +33,8 @@ final class Incidents {
   private String slowRank = "";
 
   /**
+   * Begins without an incident.
+   *
    * @param restarts user errors that the job may have in all
    */
   Incidents(int restarts) {

@@ -70,6 +70,7 @@ public final class JobFigures {
         slotSeconds);
   }
 
+  /** Returns the recoveries of the run's whole life. */
   public RecoveryLog recoveries() {
     return recoveries;
   }

@@ -2,11 +2,7 @@ package dev.muster.master.wiring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.io.IOException;
-import java.nio.file.Path;
 import dev.muster.master.console.RecordKeeper;
-import dev.muster.protocol.run.RunFolder;
-import org.junit.jupiter.api.io.TempDir;
 import dev.muster.master.job.DrivenJob;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.report.RunReport;
@@ -19,12 +15,16 @@ import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.Event;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunFolder;
 import dev.muster.worker.actor.Clock;
+import java.io.IOException;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.BlockingDeque;
 import java.util.concurrent.LinkedBlockingDeque;
 import org.apache.pekko.actor.testkit.typed.javadsl.BehaviorTestKit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 class JobHostTest {
   @Test

@@ -27,7 +27,6 @@ public record AdoptedGroup(
     int saveEvery,
     List<Integer> parts) {
 
-  /** How the journal and the console introduce such a group. */
   /** Returns the newest group that still has a member on these nodes. */
   public static Optional<AdoptedGroup> of(Collection<ToMaster.Register> nodes) {
     return nodes.stream()
