@@ -1,6 +1,7 @@
 package dev.muster.benchmarks.console;
 
 import dev.muster.master.console.ConsoleOutlet;
+import dev.muster.master.console.RecordKeeper;
 import dev.muster.master.jmx.MusterBeans;
 import dev.muster.master.jmx.Operator;
 import dev.muster.master.report.RunFolderOutlet;
