@@ -46,7 +46,8 @@ class MusterCommandTest {
     "shims run_train.sh,     takes only flags and runs nothing",
     "staus,                  unknown command: staus; did you mean status?",
     "agent,                  Missing required option",
-    "logs,                   expected exactly one of --rank R and --worker NODE/NUMBER",
+    "stack,                  expected exactly one of --rank R and --worker NODE/NUMBER",
+    "logs --rank 0 --worker n0/0, expected only one of --rank and --worker",
   })
   void givenAWrongCommandLine_whenExecuted_thenOneMessageAndExitCode2(String line, String message) {
     assertThat(execute(line.split(" "))).isEqualTo(2);
