@@ -125,6 +125,21 @@ class TestSteps:
 
         assert steps_of(work) == 0
 
+    def test_the_update_that_allocates_state_for_a_first_save_is_no_step_after_a_restart_either(self) -> None:
+        def work() -> None:
+            model, optimizer = made(torch.optim.Adam)
+            optimizer.zero_grad()
+            importlib.import_module("torch.distributed.checkpoint.state_dict").get_optimizer_state_dict(model, optimizer)
+            if Path("saved").exists():
+                optimizer.load_state_dict(torch.load("saved"))
+            for parameter in model.parameters():
+                parameter.grad = torch.ones_like(parameter)
+            update(optimizer, times=3)
+            torch.save(optimizer.state_dict(), "saved")
+            update(optimizer, times=2)
+
+        assert (steps_of(work), steps_of(work, generation=2)) == (5, 8)
+
     @pytest.mark.parametrize(
         ("loads", "steps", "line"),
         [("nothing", 5, "has lost 5 steps"), ("saved", 8, "resumes after step 3; it had reached step 5"), ("other", 10, "counted on from 5")],

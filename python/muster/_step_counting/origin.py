@@ -25,15 +25,18 @@ class Origins:
     def __init__(self, file: Path) -> None:
         self._file = file
 
-    def find(self, optimizer: Any, is_first_start: bool) -> int | None:
-        """Before the first update. None: the script has loaded a state whose step is not known."""
+    def find(self, optimizer: Any, is_first_start: bool, ahead: int) -> int | None:
+        """Before the first update. None: the script has loaded a state whose step is not known.
+
+        ahead: the updates in the optimizer's count that were no steps; the checkpoints of the first start include them too
+        """
         notes = [] if is_first_start else read_lines(self._file)
         sample, writes = _sample(optimizer), sum(parameter._version for parameter in _trained(optimizer))
+        count = max(0, count_in(optimizer) - max(ahead, notes[0].get("ahead", 0) if notes else 0))
         if not notes:
-            self._write("w", step=count_in(optimizer), sample=sample, writes=writes)
-            return count_in(optimizer)
+            self._write("w", step=count, sample=sample, writes=writes, ahead=ahead)
+            return count
         steps: list[int] = [note["step"] for note in notes if sample and note["sample"] == sample]
-        count = count_in(optimizer)
         if steps:
             return count if count in steps else steps[-1]
         is_new = not any(states_of(optimizer)) and writes <= notes[0].get("writes", -1)  # nothing was loaded over its random weights

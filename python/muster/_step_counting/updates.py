@@ -121,7 +121,8 @@ class Updates:
 
     def __init__(self) -> None:
         self._counter: StepCounter | None = None
-        self._has_begun = self._is_open = False
+        self._has_begun = self._is_open = self._was_prepared = False
+        self._ahead = 0  # by which the optimizer's own count exceeds the steps
         self._optimizer: Callable[[], Any] = lambda: None  # that has made the newest step
         self._outer = self._optimizer  # of the open calls; a restart samples the weights of that one
 
@@ -131,7 +132,11 @@ class Updates:
         if not is_after:
             store.before_update()
             self._outer = self._outer if was_open else weakref.ref(optimizer)
-            if not (self._has_begun or StepCounter.current or is_counted_elsewhere() or _prepares()):
+            if self._has_begun or StepCounter.current or is_counted_elsewhere():
+                return
+            if _prepares():
+                self._was_prepared = True
+            else:
                 self._has_begun = True
                 self._begin(optimizer)
             return
@@ -155,13 +160,15 @@ class Updates:
         if wrapped.current:
             self._counter = StepCounter(wrapped.current.first, WRAPPED_ADVICE, is_common=True)
             return
-        self._counter = counter = StepCounter(origin.count_in(optimizer), ADVICE, is_common=False)
+        count = origin.count_in(optimizer)
+        self._ahead = int(self._was_prepared and count == 1)  # the update that has allocated its state
+        self._counter = counter = StepCounter(count - self._ahead, ADVICE, is_common=False)
         with contextlib.suppress(AttributeError):  # before PyTorch 2.1, and in wrappers that skip the constructor of their base
             optimizer.register_load_state_dict_post_hook(self._loaded)
         if rank.this().number != 0:
             return
         origins, thread = origin.Origins(counter.training.file("origins")), threading.get_ident()
-        counter.first = origins.find(optimizer, not rank.this().restarted)
+        counter.first = origins.find(optimizer, not rank.this().restarted, self._ahead)
         if counter.first == 0:
             unused_state.refuse_in_plain_loop()
         if not (rank.this().has_level or rank.this().restarted):
@@ -181,7 +188,7 @@ class Updates:
     def _loaded(self, optimizer: Any) -> None:
         """A script may warm up with a few steps before it loads its checkpoint."""
         if self._counter:
-            self._counter.skip_to(origin.count_in(optimizer))
+            self._counter.skip_to(origin.count_in(optimizer) - self._ahead)
 
 
 def _is_capturing() -> bool:
