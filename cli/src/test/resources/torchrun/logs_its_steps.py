@@ -2,6 +2,7 @@
 
 Rank 0 appends to `steps.log`: the step and its seconds, without a wait for `hold-N`. In step N, rank 1 waits while
 `hold-N` exists, dies once if `kill-N` exists, and raises once if `raise-N` exists. From a step with `nan-N` on, the loss is NaN.
+A start waits while `hold-start` exists.
 """
 
 import os
@@ -21,16 +22,16 @@ def takes(name):
 
 
 def build():
-    global began
-    began = None  # of the next step, which is the end of the one before
+    os.environ.pop("STEP_BEGAN", None)  # not in a variable, which a snapshot would restore
+    while Path("hold-start").exists():
+        time.sleep(0.02)
     torch.manual_seed(0)
     net = torch.nn.Linear(8, 8)
     return net, torch.optim.AdamW(net.parameters())
 
 
 def make_step(step, model, optimizer, report=lambda loss: None):
-    global began
-    began = began or time.time()
+    began = float(os.environ.get("STEP_BEGAN", time.time()))  # when the step before has ended
     while Path(f"hold-{step}").exists():
         time.sleep(0.02)
         began = time.time()
@@ -44,7 +45,7 @@ def make_step(step, model, optimizer, report=lambda loss: None):
     loss.backward()
     report(loss.detach())
     optimizer.step()
-    took, began = time.time() - began, time.time()
+    took, os.environ["STEP_BEGAN"] = time.time() - began, str(time.time())
     if dist.get_rank() == 0:
         with open("steps.log", "a") as log:
             print(step, took, file=log)

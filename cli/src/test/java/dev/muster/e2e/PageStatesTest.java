@@ -51,8 +51,10 @@ class PageStatesTest {
       click(page, "save", "[Ss]tep \\d+ .*" + run.file("saved"));
       page.await(".answers", "Checkpointstep \\d+ In " + run.file("saved"));
 
+      Files.createFile(run.file("hold-start"));
       click(page, "replace", "Rank 0 ");
       page.await("h1", "Recovering for \\d+ s, after step [1-9]");
+      Files.delete(run.file("hold-start"));
       page.await("#recoveries", "steps redone: \\d+.*requested by an operator; rank 0 ");
 
       click(page, "pause", "pauses");
