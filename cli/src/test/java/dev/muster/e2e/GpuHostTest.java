@@ -75,7 +75,9 @@ class GpuHostTest {
         .containsOnlyOnce("continue from the last step, because the script captures CUDA graphs")
         .doesNotContain("PyTorch hangs");
     assertThat(run.events("worker.retired")).as(run.output()).hasSize(1);
-    assertThat(result.recoveries()).hasSize(2).allMatch(recovery -> recovery.stepsRedone() <= 1);
+    assertThat(result.recoveries())
+        .hasSize(2)
+        .allMatch(recovery -> recovery.stepsRedone() >= 0 && recovery.stepsRedone() <= 1);
   }
 
   @Test

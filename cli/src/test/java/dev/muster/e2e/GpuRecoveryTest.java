@@ -158,7 +158,7 @@ class GpuRecoveryTest {
     var run =
         gpus.train(2, "--sharded --no-replicas --steps 20", often, "--fail", "rank=1@step=11");
     gpus.assertDeaths(run, 1);
-    assertThat(run.awaitResult().recoveries().getFirst().stepsRedone()).isLessThan(8);
+    assertThat(run.awaitResult().recoveries().getFirst().stepsRedone()).isBetween(0L, 7L);
   }
 
   /** Both agents take their first GPU, which is the same one here. */
@@ -190,7 +190,8 @@ class GpuRecoveryTest {
             + " --spikes 17 18 --wrong-gradient 28";
     var run = gpus.train(2, options, flags.split(" "));
     gpus.assertDeaths(run, 2, "death-in-reduction", "death-before-update", "wrong-gradient");
-    assertThat(run.awaitResult().recoveries()).allMatch(each -> each.stepsRedone() <= 1);
+    assertThat(run.awaitResult().recoveries())
+        .allMatch(each -> each.stepsRedone() >= 0 && each.stepsRedone() <= 1);
   }
 
   /** A mesh and its sends have communicators of their own. */

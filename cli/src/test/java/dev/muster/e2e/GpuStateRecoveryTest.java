@@ -38,7 +38,8 @@ class GpuStateRecoveryTest {
   void givenBatchNorms_whenTheFirstRankIsKilled_thenItsSuccessorHasItsStatistics(String framework) {
     var runs = onOneHost(muster, framework, "norms", "uncounted");
     var run = runs.elastic("0@step=19");
-    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
+    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone())
+        .isBetween(0L, 1L);
   }
 
   /** The script first writes through {@code .data} after the backward pass of the kill's step. */
@@ -49,7 +50,8 @@ class GpuStateRecoveryTest {
     var arguments = "accelerate sum unseen uncounted".split(" ");
     var runs = hosts == 1 ? onOneHost(muster, arguments) : onTwoHosts(muster, arguments);
     var run = runs.elastic("0@updated=19");
-    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
+    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone())
+        .isBetween(0L, 1L);
     assertThat(runs.processesOf(1)).hasSize(1);
   }
 
@@ -60,7 +62,8 @@ class GpuStateRecoveryTest {
         onOneHost(muster, "accelerate", "metrics", "unseen", "uncounted")
             .flags("-Dmuster.checkpoint.memory-every=0");
     var run = runs.elastic("0@updated=19");
-    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
+    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone())
+        .isBetween(0L, 1L);
   }
 
   @ParameterizedTest
@@ -71,7 +74,8 @@ class GpuStateRecoveryTest {
     var arguments = ("accelerate unseen uncounted " + state).split(" ");
     var runs = hosts == 1 ? onOneHost(muster, arguments) : onTwoHosts(muster, arguments);
     var run = runs.flags("-Dmuster.checkpoint.memory-every=8").elastic("0@updated=19");
-    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
+    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone())
+        .isBetween(0L, 1L);
   }
 
   @ParameterizedTest
@@ -86,7 +90,8 @@ class GpuStateRecoveryTest {
   void givenValuesThatAreReadEarlyOrLate_whenOneRankIsKilled_thenTheyAreExact(String arguments) {
     var runs = onOneHost(muster, (arguments + " uncounted").split(" "));
     var run = runs.elastic("0@step=19");
-    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
+    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone())
+        .isBetween(0L, 1L);
     assertThat(runs.processesOf(1)).hasSize(1);
   }
 
@@ -94,7 +99,8 @@ class GpuStateRecoveryTest {
   void givenTrainer_whenOneRankIsKilled_thenTheOtherStaysAndTheResultIsTorchruns() {
     var runs = onOneHost(muster, "trainer", "uncounted");
     var run = runs.elastic("1@step=19");
-    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(2);
+    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone())
+        .isBetween(0L, 1L);
     assertThat(runs.processesOf(0)).hasSize(1);
     assertThat(runs.processesOf(1)).hasSize(2);
   }
@@ -103,7 +109,8 @@ class GpuStateRecoveryTest {
   void givenSnapshotsThatTheGpuCopies_whenAllRanksAreLost_thenTheResultIsTorchruns() {
     var runs = onOneHost(muster, "trainer").flags("-Dmuster.checkpoint.memory-every=4");
     var run = runs.elastic("*@step=19");
-    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone()).isLessThan(15);
+    assertThat(runs.assertSameAsTorchrun(run).recoveries().getFirst().stepsRedone())
+        .isBetween(0L, 14L);
     assertThat(run.output()).doesNotContain("steps wait for them");
   }
 }

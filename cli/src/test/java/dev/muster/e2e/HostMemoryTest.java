@@ -56,7 +56,7 @@ class HostMemoryTest {
   static void assertResumesFromStripes(FrameworkRuns runs) {
     runs.environment("PYTHONPATH", Path.of("../python").toAbsolutePath().normalize().toString());
     var result = runs.assertSameAsTorchrun(runs.elastic("*@step=7"));
-    assertThat(result.recoveries().getFirst().stepsRedone()).isLessThan(6);
+    assertThat(result.recoveries().getFirst().stepsRedone()).isBetween(0L, 5L);
     assertCopies(runs, 2);
     assertThat(runs.lines("stripes.log")).containsExactly("4");
   }

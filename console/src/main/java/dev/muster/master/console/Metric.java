@@ -71,7 +71,7 @@ record Metric(
               v -> v.job().standing().notFiniteSince()),
           gauge(
               "muster_redone_steps",
-              "Committed steps that were given up, as far as they could be counted.",
+              "Committed steps that were rolled back, as far as they could be counted.",
               v -> v.job().standing().stepsRedone()),
           gauge(
               "muster_uncounted_restarts",

@@ -6,7 +6,7 @@ import dev.muster.protocol.run.GroupStepped;
 import dev.muster.protocol.run.Recovery;
 
 /**
- * Counts the committed steps that a run has given up: in recoveries, at planned changes of its
+ * Counts the committed steps that a run has rolled back: in recoveries, at planned changes of its
  * group, and between two of its commands. One thread.
  */
 final class RedoneSteps {

@@ -487,6 +487,9 @@ public final class RunningMaster {
     system.terminate();
     system.getWhenTerminated().toCompletableFuture().join();
     report.close();
-    history.close();
+    // A storage that does not answer must not keep the master alive.
+    CompletableFuture.runAsync(() -> {}, history)
+        .completeOnTimeout(null, 10, TimeUnit.SECONDS)
+        .join();
   }
 }

@@ -11,7 +11,7 @@ package dev.muster.protocol.run;
  * @param remainingSeconds until the last step at that pace
  * @param loss the newest training loss; NaN also while it is not finite
  * @param notFiniteSince the step since which the loss is not finite; 0 if it is finite or unknown
- * @param stepsRedone committed steps that were given up, as far as they could be counted
+ * @param stepsRedone committed steps that were rolled back, as far as they could be counted
  * @param uncountedRestarts restarts whose redone steps could not be counted
  * @param goodput the productive share of the allocated time
  */
