@@ -139,7 +139,7 @@ class PageStatesTest {
       assertThat(page.text(".acts")).doesNotContain("Pause", "Save");
       Files.delete(run.file("hold-14"));
       assertThat(run.command().awaitExit()).isEqualTo(1);
-      page.await("h1", "Failed: ");
+      page.await("h1", "Failed, after step 1\\d");
       page.await("#recoveries", "3 recoveries.*ValueError: bad batch.*logs_its_steps.py:\\d+");
       page.value("document.querySelectorAll('details').forEach(each => each.open = true)");
       assertThat(page.text("#now pre")).contains("raise ValueError");

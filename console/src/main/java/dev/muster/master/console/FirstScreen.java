@@ -78,7 +78,10 @@ record FirstScreen(RunView view, LostWorkerOutput words) {
       page.add("<mark>Loss {}</mark> ", StandingText.loss(job.standing()));
     }
     var result = view.result();
-    if (result != null) {
+    if (hasFirstCause() && job != null) {
+      page.add("Failed{}</h1>", atStep(job)); // the reason has the details of the first cause
+      facts(result.reason(), page);
+    } else if (result != null) {
       var how = StandingText.word(Condition.of(result.state()));
       page.add("{}: {}</h1>", capitalized(how), result.reason());
     } else if (job == null) {
@@ -91,6 +94,13 @@ record FirstScreen(RunView view, LostWorkerOutput words) {
     if (job != null) {
       explanation(job, page);
     }
+  }
+
+  private boolean hasFirstCause() {
+    var result = view.result();
+    return result != null
+        && result.firstCause() != null
+        && Condition.of(result.state()) == Condition.FAILED;
   }
 
   private static String capitalized(String text) {

@@ -27,6 +27,7 @@ final class Incidents {
   private final int restarts;
   private int restartsRemaining;
   private JobSnapshot.Failure lastFailure;
+  private Event request; // of an operator to replace a worker, in this group; null: none
   private boolean isOfSameGroup; // further failures follow from the last one
   private long checkpointStep;
   private long checkpointEpochMillis;
@@ -53,10 +54,12 @@ final class Incidents {
       case "failure.charged" -> restartsRemaining = (int) event.number("restartsRemaining", 0);
       case Event.RESUMED -> restartsRemaining = restarts;
       case "checkpoint.committed" -> stored(event.number("step", 0), event.atEpochMillis());
+      case RecoveryLog.REPLACING -> request = event;
       case "rank.slow" -> slowRank = event.text();
       case "generation.formed" -> {
         slowRank = ""; // it is looked for anew
         isOfSameGroup = false;
+        request = null;
         GroupFormed.in(event)
             .filter(group -> group.source().equals("storage"))
             .filter(group -> group.startStep() != checkpointStep)
@@ -76,7 +79,8 @@ final class Incidents {
     checkpointEpochMillis = atEpochMillis;
   }
 
-  private static JobSnapshot.Failure failure(String cause, Event event) {
+  private JobSnapshot.Failure failure(String cause, Event event) {
+    boolean isWished = request != null && request.field("worker").equals(event.field("worker"));
     return new JobSnapshot.Failure(
         cause,
         event.field("node"),
@@ -84,7 +88,9 @@ final class Incidents {
         (int) event.number("rank", -1),
         event.number("step", -1),
         event.atEpochMillis(),
-        RecoveryLog.withPlace(event.text(), event));
+        isWished
+            ? request.text() + "; " + event.text()
+            : RecoveryLog.withPlace(event.text(), event));
   }
 
   /** On storage; 0 before the first. */

@@ -263,7 +263,7 @@ class ConsoleTest {
     outlet.result(result);
     assertThat(folder.report())
         .content()
-        .contains("Failed: &lt;script&gt;", "at &lt;b&gt;here&lt;/b&gt;")
+        .contains("<h1>Failed, after step", "facts\">&lt;script&gt;", "at &lt;b&gt;here&lt;/b&gt;")
         .contains("Last output of worker n0/1", "\n 20 %\n&lt;script&gt;", "its last line<")
         .doesNotContain("<script", "<button", "10 %", "\u001b");
     var again = RunRecord.of(folder, JobSpecReader.read(List.of(), Map.of()).job());

@@ -144,6 +144,14 @@ class RunRecordTest {
   }
 
   @Test
+  void givenOperatorsRequest_thenTheLastFailureNamesIt() throws Exception {
+    event("worker.replacing", Map.of("worker", "n0/0"));
+    event("worker.exited", Map.of("worker", "n0/0", "rank", 0));
+    assertThat(keeper.look(RunRecord::job).lastFailure().text())
+        .isEqualTo("worker.replacing; worker.exited");
+  }
+
+  @Test
   void givenSilentMaster_thenItsLastReportIsNotTakenForThePresent() {
     var seen = shown.seenAt(now + 30_000);
     assertThat(StandingText.condition(seen.standing())).isEqualTo("not answering for 30 s");

@@ -365,7 +365,7 @@ final class JobEventRouter {
       case JobEvent.EpochBegun(var living) -> epoch.begin(living);
       case JobEvent.GenerationsUsed(var highest) -> state.used(highest);
       case JobEvent.NodesAlive _, JobEvent.EpochOverdue _ -> {} // the wait has ended before
-      case JobEvent.Started started -> started(started, fx);
+      case JobEvent.Started started -> started(started, false, fx);
       case JobEvent.Reopened reopened -> reopened(reopened, fx);
       case JobEvent.Resized resized -> state.resize(resized, fx);
       case JobEvent.Carried carried -> goOnFrom(carried);
@@ -441,7 +441,7 @@ final class JobEventRouter {
     carried.stored().forEach(at -> ledger.stored(new Point(at.step(), at.generation())));
   }
 
-  private void started(JobEvent.Started started, Effects<JobEvent> fx) {
+  private void started(JobEvent.Started started, boolean isReopened, Effects<JobEvent> fx) {
     state.masterStarted(started.incarnation(), fx.nowNs());
     steps.witnessed(started.lastStep());
     nodes.masterStarted(fx);
@@ -451,7 +451,7 @@ final class JobEventRouter {
       return;
     }
     if (started.resumed()) {
-      groupLife.masterReplaced(started.groupStays(), fx);
+      groupLife.masterReplaced(started.groupStays(), isReopened, fx);
     }
     groupLife.gather(fx);
   }
@@ -461,7 +461,8 @@ final class JobEventRouter {
     choice.forget();
     groupLife.reloads().reopened(fx);
     fx.note("job.reopened", "the job had ended before its last step, and resumes");
-    started(new JobEvent.Started(reopened.incarnation(), true, reopened.lastStep(), false), fx);
+    var start = new JobEvent.Started(reopened.incarnation(), true, reopened.lastStep(), false);
+    started(start, true, fx);
     if (fleet.isEmpty() && ledger.unstored().isEmpty()) {
       // The former nodes have nothing that storage lacks, and may never come back.
       fleet.nodes().forEach(node -> ledger.lost(node.id));

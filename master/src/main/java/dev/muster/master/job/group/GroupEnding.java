@@ -105,7 +105,7 @@ public final class GroupEnding {
     replaceMembers(fx);
   }
 
-  private void endAsWished(String cause, Effects<JobEvent> fx) {
+  void endAsWished(String cause, Effects<JobEvent> fx) {
     stop(false, fx);
     revoking.wish(cause, fx);
     replaceMembers(fx);

@@ -141,8 +141,9 @@ public final class TrainingGroup {
    * A new master took over.
    *
    * @param groupStays a group that trains goes on as it is; otherwise another one is formed
+   * @param isReopened the job had ended in order, so the next group recovers from nothing
    */
-  public void masterReplaced(boolean groupStays, Effects<JobEvent> fx) {
+  public void masterReplaced(boolean groupStays, boolean isReopened, Effects<JobEvent> fx) {
     gathering.masterReplaced();
     handover.masterReplaced();
     drain.masterReplaced(fx.nowNs());
@@ -161,7 +162,11 @@ public final class TrainingGroup {
     } else if (!state.group().isEmpty()) {
       resumed("is replaced by a new one, waiting for its nodes", fx);
       joining.masterReplaced();
-      end("master restarted", fx);
+      if (isReopened) {
+        groupEnding.endAsWished("the run was resumed", fx);
+      } else {
+        end("master restarted", fx);
+      }
     }
   }
 

@@ -111,7 +111,7 @@ class GracefulStopTest {
     job.registers(B, 1);
     stored(107);
     assertThat(job.shutDown()).as(job.notes()).isEmpty();
-    assertThat(job.notes()).doesNotContain("cancelled: ");
+    assertThat(job.notes()).doesNotContain("cancelled: ", "master restarted");
   }
 
   @Test
