@@ -330,7 +330,8 @@ class Store:
             views = None
         if persists and self._completing:
             self._member.persist(self._newest, self._total_size)
-        self._charge(began_ns)
+        if not last:  # which takes no time from training, because none follows
+            self._charge(began_ns)
         self._end_if_stopped(step)
         return views
 

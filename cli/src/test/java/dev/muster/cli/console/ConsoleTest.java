@@ -252,7 +252,7 @@ class ConsoleTest {
             null,
             null,
             standing(Condition.TRAINING),
-            new Outlook(false, false, true, true, false, 112));
+            new Outlook(false, false, true, true, false, 112, 0));
     var status =
         new Status(
             "r1",

@@ -30,6 +30,8 @@ final class GroupTime {
     boolean waits; // for a step that is overdue
     boolean hasExited; // with 0, so that its last step is known
     long members;
+    long startNs; // booked as its start, and its first step is part of that
+    long bookedStep; // when the job ended; 0: it has not
     long sinceNs; // later by the time without a step
     long startStep;
     long step; // newest known
@@ -83,6 +85,7 @@ final class GroupTime {
     generation = next;
     startStep = start;
     formedNs = nowNs;
+    training.bookedStep = 0;
     former = training.countsSteps ? training : former;
     start.ifPresent(this::continuesAfter);
   }
@@ -108,12 +111,13 @@ final class GroupTime {
     training.begin(startStep.orElse(0), nowNs);
   }
 
-  /** The newest group has made its first step, which belongs to a restarted script's start. */
+  /** The newest group has made its first step, which ends a restarted script's start. */
   void stepped(long step, long nowNs) {
     reportsSteps = true;
     if (ledger.members() > 0 && !training.hasStepped) {
       training.hasStepped = true;
       training.steppedNs = training.sinceNs;
+      training.startNs = nowNs - training.sinceNs;
       withoutStep(TimeClass.START, nowNs, nowNs);
       continuesAfter(step - 1);
       ledger.trains(nowNs, generation, step - 1);
@@ -124,6 +128,10 @@ final class GroupTime {
 
   /** Takes the newest step of a sample, and whether the next one is overdue. */
   void sampled(long step, long steppedNs, boolean waits, long nowNs) {
+    if (training.bookedStep > 0 && step > training.bookedStep) { // as the ranks told at their end
+      ledger.hadReached(step);
+      training.bookedStep = step;
+    }
     if (ledger.members() == 0 || !training.countsSteps) {
       return;
     }
@@ -145,6 +153,9 @@ final class GroupTime {
   /** A member has exited after this step. */
   void exited(long step, boolean isThrough, long nowNs) {
     if (ledger.members() > 0 && training.countsSteps) {
+      if (isThrough && step == training.step) {
+        training.beginsToWait();
+      }
       training.committed(step, nowNs);
       training.hasExited = isThrough;
     }
@@ -188,6 +199,7 @@ final class GroupTime {
     } else if (gap.fromNs() < nowNs && (jobEnds || !training.countsSteps)) {
       withoutStep(gap.what(), nowNs, nowNs);
     }
+    keepFirstStep();
     long trainedNs = training.countsSteps ? nowNs - training.sinceNs : 0;
     long steps = Math.max(jobEnds && trainedNs > 0 ? 1 : 0, training.step - training.startStep);
     training.stoppedNs = nowNs;
@@ -196,9 +208,21 @@ final class GroupTime {
     long start = training.startStep;
     var trained = new FleetListener.Trained(start, start + steps, stepNs, trainedNs, trainedNs, 0);
     ledger.stopped(nowNs, generation, trained);
+    training.bookedStep = jobEnds && steps > 0 && training.countsSteps ? start + steps : 0;
     history.stopped(nowNs, generation, trained);
     ledger.revoked(nowNs, 0, generation); // who tells it knows it
     history.revoked(nowNs, 0, generation);
+  }
+
+  /** Takes the time of a usual step from the start, whose own length hides the first step. */
+  private void keepFirstStep() {
+    long ns = (long) training.paceNs();
+    if (ns > 0 && training.startNs >= ns) {
+      ledger.reclassify(TimeClass.START, TimeClass.PRODUCTIVE, training.members, ns);
+      training.sinceNs -= ns;
+      training.startStep--;
+      training.startNs = 0;
+    }
   }
 
   /** The newest group trains, and its master tells the phases of the recovery before. */
@@ -218,6 +242,7 @@ final class GroupTime {
     ledger.reclassify(TimeClass.REGROUP, TimeClass.PRODUCTIVE, members, firstStepNs);
     training.sinceNs -= firstStepNs;
     training.startStep = startStep.getAsLong();
+    training.startNs = 0;
     history.began(training.sinceNs - stateNs, training.sinceNs);
   }
 

@@ -35,6 +35,12 @@ final class KeptSteps {
     runs.addLast(run);
   }
 
+  /** The newest run has made more steps in its time than was known. */
+  void stretchTo(long step) {
+    var last = runs.removeLast();
+    add(last.from, step, (last.to - last.from) * last.stepNs / (step - last.from), last.gpus);
+  }
+
   /** The steps after {@code step} are made again. */
   void goBackTo(long step, GivenUp givenUp) {
     while (!runs.isEmpty() && runs.peekLast().to > step) {

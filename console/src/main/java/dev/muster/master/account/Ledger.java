@@ -148,6 +148,11 @@ public class Ledger implements FleetListener {
     move(from, to, count, ns);
   }
 
+  /** The group that has stopped last had reached a later step than it was booked with. */
+  void hadReached(long step) {
+    kept.stretchTo(step);
+  }
+
   /** The job goes on after its end. */
   void reopened(long nowNs) {
     advance(nowNs);

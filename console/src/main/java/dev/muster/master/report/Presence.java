@@ -94,7 +94,7 @@ final class Presence {
 
   /** Takes the newest report of the master. */
   Standing standing(Progress report, long nowMillis, RedoneSteps redone, double goodput) {
-    reported(report.step(), report.loss(), nowMillis);
+    reported(report.step(), report.loss(), nowMillis - report.outlook().stepLagMillis());
     if (!awaitsFirstStep) {
       pace.stepped(step, steppedEpochMillis);
     }

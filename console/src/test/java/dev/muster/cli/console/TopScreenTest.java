@@ -59,7 +59,7 @@ class TopScreenTest {
             null,
             null,
             new Standing(Condition.TRAINING, 9, 70, 0.1, 1, 30, 1.5, 0, 0, 0, 0.9),
-            new Outlook(false, false, true, true, true, 64));
+            new Outlook(false, false, true, true, true, 64, 0));
     var nodes = List.of(new NodeRow("n0", "h", "UN", 8, 8, 0.1, 1, EVIL));
     var events = List.of(new Event(0, "job.detail", EVIL, Map.of()));
     return new RunView(

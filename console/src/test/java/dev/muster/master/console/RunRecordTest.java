@@ -123,9 +123,21 @@ class RunRecordTest {
     }
     assertThat(generation).isEqualTo(4);
     assertThat(StandingText.redone(shown.standing())).isEqualTo("9");
-    assertThat(seconds(TimeClass.PRODUCTIVE)).isCloseTo(80 - 4, within(0.1));
+    assertThat(seconds(TimeClass.PRODUCTIVE)).isCloseTo(80 - 1, within(0.1));
     assertThat(seconds(TimeClass.REDONE)).isCloseTo(9, within(0.1));
-    assertThat(shown.standing().goodput()).isCloseTo(76.0 / (76 + 9 + 40), within(0.001));
+    assertThat(shown.standing().goodput()).isCloseTo(79.0 / (79 + 9 + 37), within(0.001));
+  }
+
+  @Test
+  void givenStepsThatOnlyTheLastReportTells_whenRedone_thenTheirTimeIsNotProductive()
+      throws Exception {
+    now += 4000;
+    event("job.ending", Map.of());
+    step += 4;
+    report(RunState.CANCELLED, 0);
+    startOn("n0");
+    trainFrom(20, 30);
+    assertThat(seconds(TimeClass.REDONE)).isCloseTo(4, within(0.1));
   }
 
   @Test

@@ -55,7 +55,7 @@ final class LeaseRenewal {
         if (steps.asWhole()) {
           steps.reportedByScript(digest.maxStep());
         }
-        figures.beat(digest);
+        figures.beat(digest, fx.nowNs());
       }
     }
   }

@@ -23,6 +23,8 @@ public final class ProgressPublisher {
   private final AnomalyLog anomalies;
   private final SavePacing saves;
   private final transient BooleanSupplier canSave;
+  private transient long publishedStep;
+  private transient long stepLagMillis;
 
   /** Creates the publisher for one job. */
   public ProgressPublisher(
@@ -53,6 +55,10 @@ public final class ProgressPublisher {
 
   /** It has ended like this. */
   public void publish(RunState outcome, Effects<JobEvent> fx) {
+    if (job.committedStep() != publishedStep) {
+      publishedStep = job.committedStep();
+      stepLagMillis = figures.heardAgoNs(publishedStep, fx.nowNs()) / 1_000_000;
+    }
     fx.perform(new JobAction.Publish(outcome, () -> progress(outcome)));
   }
 
@@ -100,7 +106,8 @@ public final class ProgressPublisher {
         job.phase() == Phase.TRAINING && job.keepsStateAtHalt(),
         canSave.getAsBoolean(),
         !job.restartsAsWhole() && job.group().worldSize() > 1 && !saves.lacksReplicas(),
-        hasSnapshots ? Math.max(job.startStep(), due) : Outlook.NO_SNAPSHOTS);
+        hasSnapshots ? Math.max(job.startStep(), due) : Outlook.NO_SNAPSHOTS,
+        stepLagMillis);
   }
 
   private static Progress.Rank spare(Worker worker) {

@@ -18,12 +18,25 @@ public final class TrainingFigures {
   private double loss = Double.NaN;
   private String unit = "units";
   private long plannedSteps;
+  private transient long heardGeneration;
+  private transient long heardStep;
+  private transient long heardNs;
   private transient Utilization utilization; // null until a rank has reported its rates
 
   /** Records the heartbeat of a node whose members train in the newest group. */
-  public void beat(ToMaster.NodeDigest digest) {
+  public void beat(ToMaster.NodeDigest digest, long nowNs) {
+    if (digest.maxStep() > heardStep || digest.generation().number() != heardGeneration) {
+      heardStep = digest.maxStep();
+      heardGeneration = digest.generation().number();
+      heardNs = nowNs;
+    }
     loss = digest.loss();
     rates.put(digest.node(), digest.unitsPerSecond());
+  }
+
+  /** Returns how long ago a heartbeat first told this step; 0 if none has. */
+  long heardAgoNs(long step, long nowNs) {
+    return step > 0 && step == heardStep ? nowNs - heardNs : 0;
   }
 
   /** What their rate counts, as they name it. */
