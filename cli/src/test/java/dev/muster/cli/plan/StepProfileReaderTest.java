@@ -24,7 +24,7 @@ class StepProfileReaderTest {
   }
 
   private static Sample sample(long atMs, RunState state, long generation, long step) {
-    return new Sample(atMs, state, generation, step, atMs, 1, 1, List.of(), 0, false);
+    return new Sample(atMs, state, generation, step, atMs, 1, 1, List.of(), 0, 0, false);
   }
 
   @Test

@@ -20,6 +20,7 @@ final class GroupTime {
   private long generation;
   private OptionalLong startStep = OptionalLong.empty(); // empty: the script chooses it
   private long formedNs;
+  private long largest;
   private boolean reportsSteps; // some group of the run has
   private Training training = new Training(); // that trains, or has trained last
   private Training former = training; // the last one before it that has counted its steps
@@ -80,6 +81,11 @@ final class GroupTime {
     this.history = history;
   }
 
+  /** Returns the most members that a group has had. */
+  long largest() {
+    return largest;
+  }
+
   /** Takes the next group; its start is empty if the script chooses where it resumes. */
   void formed(long next, OptionalLong start, long nowNs) {
     generation = next;
@@ -107,6 +113,7 @@ final class GroupTime {
     history.trains(nowNs, generation, startStep.orElse(0));
     training = new Training();
     training.members = ledger.members();
+    largest = Math.max(largest, training.members);
     training.countsSteps = startStep.isPresent();
     training.begin(startStep.orElse(0), nowNs);
   }

@@ -39,6 +39,7 @@ public final class RunAccount {
   private long generation;
   private boolean over;
   private double overheadShare; // as the current master has measured it
+  private BigInteger measuredNs; // of all ranks; null: its master has not told
   private BigInteger earlierStepsNs = BigInteger.ZERO; // under earlier masters
   private BigInteger earlierOverheadNs = BigInteger.ZERO;
 
@@ -65,9 +66,13 @@ public final class RunAccount {
     return booked.withProductiveAs(TimeClass.OVERHEAD, overheadIn(booked.of(TimeClass.PRODUCTIVE)));
   }
 
-  /** Only steps that were kept have overhead: the others are lost as a whole. */
+  /**
+   * Only steps that were kept have overhead: the others are lost as a whole. The share applies to
+   * no more time than it was measured in, because the first seconds have one-time costs.
+   */
   private BigInteger overheadIn(BigInteger stepsNs) {
-    var recentNs = new BigDecimal(stepsNs.subtract(earlierStepsNs));
+    var sinceNs = stepsNs.subtract(earlierStepsNs);
+    var recentNs = new BigDecimal(measuredNs == null ? sinceNs : sinceNs.min(measuredNs));
     var ns = recentNs.multiply(BigDecimal.valueOf(overheadShare)).toBigInteger();
     return earlierOverheadNs.add(ns).min(stepsNs).max(BigInteger.ZERO);
   }
@@ -110,6 +115,8 @@ public final class RunAccount {
     sample.ready().forEach(this::ready);
     if (sample.overhead() > 0) {
       overheadShare = sample.overhead();
+      double ns = sample.measuredSeconds() * 1e9 * groups.largest();
+      measuredNs = ns > 0 ? BigDecimal.valueOf(ns).toBigInteger() : null;
     }
     if (sample.generation() == generation) {
       long steppedNs = (sample.steppedEpochMillis() - beginEpochMillis) * MS;
@@ -322,6 +329,7 @@ public final class RunAccount {
     var stepsNs = ledger.account(nowNs).of(TimeClass.PRODUCTIVE);
     earlierOverheadNs = overheadIn(stepsNs);
     earlierStepsNs = stepsNs;
+    overheadShare = 0;
   }
 
   /** The run's nodes have gone with its former command, and others may come. */

@@ -71,6 +71,7 @@ final class HistorySampler {
         now.unitsPerSecond(),
         fresh,
         now.overhead() == null ? 0 : now.overhead().total(),
+        now.overhead() == null ? 0 : now.overhead().trainingSeconds(),
         now.standing().condition() == Condition.WAITING_FOR_STEP);
   }
 }

@@ -12,6 +12,7 @@ import java.util.List;
  * @param unitsPerSecond throughput of the whole group, NaN when unknown
  * @param ready workers that have become ready since the last line, {@code node/number}
  * @param overhead the newest {@link Overhead#total}; 0 when unknown
+ * @param measuredSeconds the training time in which that was measured; 0 when unknown
  * @param waitsForStep whether the next step is overdue
  */
 public record Sample(
@@ -24,6 +25,7 @@ public record Sample(
     double unitsPerSecond,
     List<String> ready,
     double overhead,
+    double measuredSeconds,
     boolean waitsForStep) {
 
   /** What an older version has not written is empty. */
