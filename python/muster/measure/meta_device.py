@@ -18,6 +18,7 @@ from typing import Any
 
 # For a config that names no class: the tasks of pretraining, and last the model without a head.
 TASKS = ("SEQ_TO_SEQ_CAUSAL_LM", "MASKED_LM", "IMAGE_TEXT_TO_TEXT", "SPEECH_SEQ_2_SEQ", "CAUSAL_LM")
+RECURRENT = re.compile("linear|mamba|recurrent|conv")  # kinds of layers without attention scores
 
 
 def model_class(config: Any) -> Any:
@@ -78,6 +79,7 @@ def describe(model: Any) -> dict[str, Any]:
     for key in ("hidden_size", "num_hidden_layers", "num_attention_heads", "vocab_size", *text.attribute_map):
         if isinstance(getattr(text, key, None), int):
             sizes[key] = getattr(text, key)
+    kinds = getattr(text, "layer_types", None) or getattr(text, "layers_block_type", None) or ()
     try:
         embedding, output = model.get_input_embeddings().weight, model.get_output_embeddings()
         tied = output is None or output.weight is embedding
@@ -91,6 +93,7 @@ def describe(model: Any) -> dict[str, Any]:
         "tied": tied,
         "sizes": sizes,
         "matrices": matrices(model),
+        "recurrentLayers": sum(bool(RECURRENT.search(str(kind))) for kind in kinds),
     }
 
 

@@ -56,7 +56,7 @@ class PlanInputTest {
       delimiter = '|',
       value = {
         "--gpus 8xH100-40GB|did you mean H100 or H100-NVL or H100-PCIe?",
-        "--gpus 8xH200-PCIe|H200-PCIe is not a known GPU",
+        "--gpus 8xB200-PCIe|B200-PCIe is not a known GPU",
         "--gpus 1xP4|P4 is not a known GPU. Known are",
         "--gpus T4 --lora --precision bf16|the T4 has no bf16",
         "--gpus A100 --precision fp8|the A100 has no fp8",

@@ -91,11 +91,18 @@ public final class GpuCatalog {
   private static Optional<String> find(String kind) {
     var text = plain(kind);
     return NAMES.stream()
-        .filter(name -> text.startsWith(family(name)))
-        .filter(name -> describes(text.substring(family(name).length()), name))
+        .filter(name ->
+            isAlias(kind, name)
+                || text.startsWith(family(name))
+                    && describes(text.substring(family(name).length()), name))
         .min(
             Comparator.comparing((String name) -> name.endsWith("-NVL"))
                 .thenComparingInt(String::length));
+  }
+
+  private static boolean isAlias(String kind, String name) {
+    var row = TABLE.getConfig(name);
+    return row.hasPath("alias") && kind.matches("(?i)(NVIDIA )?" + row.getString("alias"));
   }
 
   /** Whether all that follows the family, such as {@code sxm440gb}, is true of this variant. */

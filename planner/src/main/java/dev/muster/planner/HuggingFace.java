@@ -23,6 +23,10 @@ public final class HuggingFace {
           .enable(DeserializationFeature.FAIL_ON_TRAILING_TOKENS)
           .build();
 
+  static final String SCAN_NOTE =
+      "of a layer with linear attention or a state space, the matrices are timed and the scan is"
+          + " not";
+
   private static final String TIED = "tie_word_embeddings";
 
   private final String name;
@@ -238,6 +242,10 @@ public final class HuggingFace {
                 .formatted(name, passedOver, type));
       }
       notes.add("%s is not counted, because %s does not use it".formatted(passedOver, type));
+    }
+    var entry = section.family().entry();
+    if (entry.hasPath("mixer") && !entry.getString("mixer").matches("none|convolution")) {
+      notes.add(SCAN_NOTE);
     }
     if (!section.defaults().isEmpty()) {
       notes.add("defaults of %s apply: %s".formatted(type, String.join(" ", section.defaults())));

@@ -51,6 +51,10 @@ public final class MetaDeviceCount {
     return answer.path("parameters").asLong();
   }
 
+  private int recurrentLayers() {
+    return answer.path("recurrentLayers").asInt();
+  }
+
   private String source() {
     return ("transformers " + answer.path("version").asText("")).strip();
   }
@@ -86,6 +90,9 @@ public final class MetaDeviceCount {
     notes.add(counted());
     notes.add(
         "Muster does not know this family: time and activations follow from its matrices alone");
+    if (recurrentLayers() > 0) {
+      notes.add(HuggingFace.SCAN_NOTE);
+    }
     notes.addAll(HuggingFace.omissions(json));
     return new Reading(fromMatrices(), notes);
   }
@@ -198,7 +205,7 @@ public final class MetaDeviceCount {
                 answer.path("embedding").asLong(),
                 linears,
                 routed ? (int) (routers > 0 ? Math.min(routers, layers) : layers) : 0,
-                size("num_attention_heads") > 0 ? layers : 0,
+                size("num_attention_heads") > 0 ? Math.max(0, layers - recurrentLayers()) : 0,
                 size("v_head_dim") > 0 ? size("v_head_dim") : headWidth));
   }
 

@@ -2,6 +2,8 @@ package dev.muster.planner;
 
 import static dev.muster.planner.LinearLayer.Role.ATTENTION;
 
+import java.util.List;
+
 /** Counts attention of all kinds, and the blocks that stand in its place in hybrid models. */
 final class TokenMixers {
   private final ModelConfig config;
@@ -82,6 +84,10 @@ final class TokenMixers {
     }
     return switch (scheme) {
       case "interval" -> (layer + 1) % config.size("full_attention_interval") == 0;
+      case "from-one" ->
+          config.value("full_attn_layers").isArray()
+              ? config.numbers("full_attn_layers").contains(layer + 1)
+              : layer > 0 && layer % 4 == 0;
       case "periodic" ->
           layer % config.size("attn_layer_period") == config.sizeOr("attn_layer_offset", 0);
       case "listed", "listed-or-all" ->
@@ -149,6 +155,7 @@ final class TokenMixers {
       case "mamba" -> addMamba();
       case "mamba2" -> addMamba2();
       case "delta" -> addGatedDeltaNet();
+      case "kimi-delta" -> addKimiDeltaAttention();
       case "convolution" -> {
         addProjections(3 * hidden, hidden);
         tally.other(hidden, config.size("conv_L_cache"));
@@ -195,6 +202,23 @@ final class TokenMixers {
     addProjections(inner + convolved + heads, inner);
     tally.other(convolved, config.size("mamba_d_conv") + 1);
     tally.other(inner + 3 * heads);
+  }
+
+  /** Its gates for forgetting and for the output each pass through the width of one head. */
+  private void addKimiDeltaAttention() {
+    long heads = config.size("linear_num_heads");
+    long width = config.size("linear_head_dim");
+    for (var name : List.of("q_proj", "k_proj", "v_proj")) {
+      tally.linear(name, ATTENTION, hidden, heads * width, false);
+    }
+    tally.linear("o_proj", ATTENTION, heads * width, hidden, false);
+    tally.linear("b_proj", ATTENTION, hidden, heads, false);
+    for (var gate : List.of("f", "g")) {
+      tally.linear(gate + "_a_proj", ATTENTION, hidden, width, false);
+      tally.linear(gate + "_b_proj", ATTENTION, width, heads * width, false);
+    }
+    tally.other(heads * width, 3L * config.size("linear_conv_kernel_dim") + 1);
+    tally.other(heads + width);
   }
 
   private void addGatedDeltaNet() {

@@ -83,6 +83,22 @@ class HuggingFaceTest {
         .isCloseTo(known.operationsPerToken(false), withinPercentage(0.5));
   }
 
+  /** The files of moonshotai/Kimi-Linear-48B-A3B-Instruct hold 49.12 billion parameters. */
+  @Test
+  void givenLinearAttentionInMostLayers_whenRead_thenOnlyTheOthersHaveScores() {
+    var reading =
+        HuggingFace.read(
+            "config.json",
+            """
+            {"model_type": "kimi_linear", "auto_map": {}, "head_dim": 72, "num_experts": 256,
+             "linear_attn_config": {"num_heads": 32, "full_attn_layers": [4, 8, 12, 16, 20, 24, 27]}}
+            """);
+    assertThat(reading.model().parameters()).isCloseTo(49_120_000_000L, withinPercentage(0.05));
+    assertThat(reading.model().activeParameters()).isBetween(3_000_000_000L, 3_600_000_000L);
+    assertThat(reading.model().attentionLayers()).isEqualTo(7);
+    assertThat(reading.notes()).contains(HuggingFace.SCAN_NOTE);
+  }
+
   @Test
   void givenSharedExpertsAndLatentAttention_whenRead_thenTokensUseWhatTheAuthorsSay() {
     var model = read("deepseek_v3", "first_k_dense_replace:3");
