@@ -80,7 +80,7 @@ def test_before_the_first_update_the_step_of_the_script_or_an_equal_value_decide
 
 def test_the_rows_of_an_earlier_training_are_not_repeated() -> None:
     rows = [row(49, 49), row(50, 50), row(1, 1), row(2, 2), row(0, None, attempt="second"), row(3, 3, attempt="second")]
-    assert of_last_training(reversed(rows)) == rows[2:]
+    assert list(of_last_training(reversed(rows)))[::-1] == rows[2:]
 
 
 @pytest.fixture

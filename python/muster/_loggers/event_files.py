@@ -4,15 +4,20 @@ from __future__ import annotations
 
 import contextlib
 import io
+import itertools
+import math
+import mmap
 import struct
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from google.protobuf.message import DecodeError
 from tensorboard.compat.proto.event_pb2 import Event, SessionLog
 from tensorboard.summary.writer.record_writer import RecordWriter
 
 HEADER_BYTES, FOOTER_BYTES = 12, 4  # the length and its checksum; the checksum of the data
+FIRST_RECORDS = 100
 
 
 class Key(NamedTuple):
@@ -31,19 +36,36 @@ def is_purge(event: Any) -> bool:
 
 
 class EventFiles:
-    """The wanted records of one folder, as they are at its construction."""
+    """The records of one folder from a given event on, and the first of each file, where a script logs what precedes its steps.
 
-    def __init__(self, folder: str, wanted: Collection[Key]) -> None:
+    It reads older records only when asked for one, so that a long run costs no more than a short one."""
+
+    def __init__(self, folder: str, since: Key | None) -> None:
+        self._paths = sorted(Path(folder).glob("*tfevents*"))
+        self._read(since)
+
+    def _read(self, since: Key | None) -> None:
         self._places: dict[Key, tuple[Path, int]] = {}
         self._purges: list[tuple[int, float]] = []
-        for path in sorted(Path(folder).glob("*tfevents*")):
-            for offset, event in _events(path):
+        self._since = since.wall_time if since else math.inf
+        first, start = self._locate(since) if since else (len(self._paths), 0)
+        for number, path in enumerate(self._paths):
+            head = itertools.islice(_events(path), FIRST_RECORDS if number <= first else None)
+            for offset, event in itertools.chain(head, _events(path, start) if number == first else ()):
                 key = key_of(event)
-                if key and key in wanted:
+                if key:
                     self._places[key] = path, offset
                 elif is_purge(event):
                     self._places = {key: place for key, place in self._places.items() if key.step < event.step}
                     self._purges.append((event.step, event.wall_time))
+
+    def _locate(self, key: Key) -> tuple[int, int]:
+        """The number of the file and the offset of the last record with this key; those of the first record if there is none."""
+        for number, path in reversed(list(enumerate(self._paths))):
+            for offset in _offsets_with_time(path, key.wall_time):
+                if _key_at(path, offset) == key:
+                    return number, offset
+        return 0, 0
 
     def has_lost(self, key: Key) -> bool:
         return key not in self._places and not any(key.step >= step and key.wall_time <= time for step, time in self._purges)
@@ -51,6 +73,8 @@ class EventFiles:
     def replace(self, event: Any) -> bool:
         """Returns whether the files have an event with this key. One of another size, such as an image, stays as it is."""
         key = key_of(event)
+        if key and key not in self._places and key.wall_time <= self._since:
+            self._read(key)
         if key is None or key not in self._places:
             return False
         path, offset = self._places[key]
@@ -65,6 +89,22 @@ class EventFiles:
                 file.seek(offset)
                 file.write(record.getvalue())
         return True
+
+
+def _offsets_with_time(path: Path, wall_time: float) -> Iterator[int]:
+    """From the end of the file. Records can only be parsed forwards, but each event begins with its wall time."""
+    begin = Event(wall_time=wall_time).SerializeToString()
+    with contextlib.suppress(OSError, ValueError), open(path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data:
+        at = data.rfind(begin, HEADER_BYTES)
+        while begin and at >= 0:
+            yield at - HEADER_BYTES
+            at = data.rfind(begin, HEADER_BYTES, at)
+
+
+def _key_at(path: Path, offset: int) -> Key | None:
+    with contextlib.suppress(DecodeError, StopIteration), contextlib.closing(_events(path, offset)) as events:
+        return key_of(next(events)[1])
+    return None
 
 
 def _events(path: Path, offset: int = 0) -> Any:

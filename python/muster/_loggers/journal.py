@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
 import math
 import os
+import re
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 from .._recovery.rank import say
@@ -16,13 +18,15 @@ from .repeats import Repeats, Row, of_last_training
 
 FILE_BYTES_MAX = 8 << 20  # of each of its two files
 NEW_ROWS_MAX = 10_000  # in a row, after which no repetition is expected any more
+BATCH_ROWS = 1000  # read at first; more than TensorBoard's queue holds
+BEFORE_FIRST_STEP = re.compile(rb"\n(\[0,.*)")
 LOSS_TOLERANCE = 1e-3
 
 
 class Journal:
     """The journal of one attempt. Any thread may use it.
 
-    earlier: the rows of other attempts that this one may repeat
+    earlier: the newest rows of other attempts that this one may repeat, the oldest first; older ones are read when needed
     is_new_process: this process has not logged to the run before, so the last rows may be missing there
     """
 
@@ -36,15 +40,26 @@ class Journal:
         self.is_new_process = former is None or former._path != self._path
         if former:
             former.close()
-        rows = (row for row in self._newest_first() if row.attempt != attempt)
-        self.earlier = of_last_training(rows, 0 if self.is_new_process else process.step() - 1)
-        self._repeats = Repeats(self.earlier)
+        text = b"".join(path.read_bytes() for path in (self._path.with_suffix(".old"), self._path) if path.exists())
+        rows = (row for row in _rows(_lines_backwards(text)) if row.attempt != attempt)
+        self._unread = of_last_training(rows, 0 if self.is_new_process else process.step() - 1)
+        self.earlier: list[Row] = []
+        self._repeats = Repeats(())
+        self._read(BATCH_ROWS)
+        # Each start may repeat what the first has logged before its first step.
+        self._of_starts = Repeats(row for row in _rows(BEFORE_FIRST_STEP.findall(text)) if row.attempt != attempt)
 
-    def _newest_first(self) -> Iterator[Row]:
-        for path in (self._path, self._path.with_suffix(".old")):
-            for line in reversed(path.read_bytes().splitlines() if path.exists() else []):
-                with contextlib.suppress(ValueError, TypeError):  # a kill has cut it short
-                    yield Row(*json.loads(line))
+    def _read(self, count: int) -> bool:
+        rows = list(itertools.islice(self._unread, count))[::-1]
+        self.earlier[:0] = rows
+        self._repeats.add_older(rows)
+        return bool(rows)
+
+    def read_back(self, is_needed: Callable[[Row], bool]) -> None:
+        """Extends `earlier` until its oldest row is not needed."""
+        with self._lock:
+            while self.earlier and is_needed(self.earlier[0]) and self._read(len(self.earlier)):
+                pass
 
     def repeated(self, label: Any, values: Mapping[str, Any]) -> dict[str, Row]:
         """The keys that have been logged at this point before, with their rows."""
@@ -52,8 +67,15 @@ class Journal:
             return {}
         step = process.step()
         with self._lock:
-            found = {key: self._repeats.take(key, label, step, value) for key, value in values.items()}
+            self.read_back(lambda row: row.step >= step if step else _is_at_or_after(row.label, label))
+            found = {key: self._take(key, label, step, value) for key, value in values.items()}
         return {key: row for key, row in found.items() if row}
+
+    def _take(self, key: str, label: Any, step: int, value: Any) -> Row | None:
+        row = self._repeats.take(key, label, step, value)
+        if row and not row.step:
+            self._of_starts.take(key, label, step, value)
+        return row or (None if step else self._of_starts.take(key, label, step, value))
 
     def keeps_first(self, values: Mapping[str, Any], rows: Mapping[str, Row]) -> None:
         """The library cannot replace a value. Says so if the run has taken another course."""
@@ -81,7 +103,7 @@ class Journal:
                 self._path.replace(self._path.with_suffix(".old"))
             self._new_rows += 1
             if self._new_rows == NEW_ROWS_MAX:
-                self.earlier, self._repeats = [], Repeats(())
+                self.earlier, self._repeats, self._unread = [], Repeats(()), iter(())
 
     def close(self) -> None:
         """The next row opens the file again."""
@@ -89,6 +111,25 @@ class Journal:
             if self._file is not None:
                 os.close(self._file)
                 self._file = None
+
+
+def _lines_backwards(text: bytes) -> Iterator[bytes]:
+    end = len(text)
+    while end > 0:
+        start = text.rfind(b"\n", 0, end)
+        yield text[start + 1 : end]
+        end = start
+
+
+def _rows(lines: Iterable[bytes]) -> Iterator[Row]:
+    for line in lines:
+        with contextlib.suppress(ValueError, TypeError):  # a kill has cut it short
+            yield Row(*json.loads(line))
+
+
+def _is_at_or_after(label: Any, other: Any) -> bool:
+    """By the script's own count. A row without one tells nothing."""
+    return isinstance(other, (int, float)) and other > 0 and (not isinstance(label, (int, float)) or label >= other)
 
 
 class Journals:

@@ -14,6 +14,7 @@ from .._patching import Patches
 from .._recovery.rank import say, tolerated
 from . import process, runs
 from .journal import Journal, Journals, plain_value
+from .repeats import Row
 
 NAME = "MLflow"
 CONTINUE, ONCE = "continue the run in MLflow", "keep each step once in MLflow"
@@ -163,17 +164,20 @@ def _journal(client: Any, run_id: str) -> Journal | None:
 
 
 def _log_lost(client: Any, run_id: str, journal: Journal) -> None:
-    """What a killed process had queued, or was sending."""
+    """What a killed process had queued, or was sending. A run names each metric's latest point, by step and then by time."""
+    if not journal.earlier:
+        return
+    latest = {each.key: (each.step, each.timestamp) for each in client.get_run(run_id).data.to_proto().metrics}
+    metric = sys.modules["mlflow.entities"].Metric
+
+    def lost_of(row: Row) -> list[Any]:
+        step, timestamp = row.label or 0, row.mark[0]
+        keys = [key for key, value in row.values.items() if value is not None and (key not in latest or (step, timestamp) > latest[key])]
+        return [metric(key, row.values[key], timestamp, step) for key in keys]
+
+    journal.read_back(lambda row: row.mark[1] and bool(lost_of(row)))
     last = {row.attempt: row for row in journal.earlier}
     rows = [row for row in journal.earlier if row.mark[1] or row is last[row.attempt]]
-    keys = {key for row in rows for key in row.values}
-    held = {(key, each.step, each.timestamp) for key in keys for each in client.get_metric_history(run_id, key)}
-    metric = sys.modules["mlflow.entities"].Metric
-    lost = [
-        metric(key, value, row.mark[0], row.label or 0)
-        for row in rows
-        for key, value in row.values.items()
-        if value is not None and (key, row.label or 0, row.mark[0]) not in held
-    ]
+    lost = [each for row in rows for each in lost_of(row)]
     if lost:
         _log_batch(client, run_id, lost, **({"synchronous": True} if any(row.mark[1] for row in rows) else {}))

@@ -48,7 +48,24 @@ def may_lack_files() -> bool:
 
 def file(*subject: str) -> Path:
     """Returns the path of this rank's file for the subject. It is beside the checkpoints, so that it outlives the host."""
-    return _folder() / f"{os.environ['RANK']}-{digest(_program, *subject)[:16]}"
+    name, rank = digest(_program, *subject)[:16], int(os.environ["RANK"])
+    if rank + 1 == int(os.environ.get("WORLD_SIZE", "0")):
+        _follow_last_rank(_folder(), name, rank, generation())
+    return _folder() / f"{rank}-{name}"
+
+
+@functools.lru_cache(maxsize=None)
+def _follow_last_rank(folder: Path, name: str, rank: int, _generation: int) -> None:
+    """Megatron and other pipelines log on the last rank alone, whose number a resize changes. Its files move with that role."""
+    note = folder / f"last-{name}"
+    former = note.read_text() if note.exists() else "0"
+    if former != str(rank):
+        files = list(folder.glob(f"[0-9]*-{name}*")) if former != "0" else []
+        if all(each.name.startswith(f"{former}-") for each in files):
+            for each in files:
+                each.replace(folder / f"{rank}-{name}{each.suffix}")
+        make_folder(folder)
+        note.write_text(str(rank))
 
 
 def make_folder(folder: Path) -> None:

@@ -6,7 +6,7 @@ repetition if both that step and Muster's are those of the first time. Where Mus
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 
@@ -31,9 +31,13 @@ class Repeats:
 
     def __init__(self, rows: Iterable[Row]) -> None:
         self._rows: dict[tuple[str, Any], dict[int, list[Row]]] = {}
-        for row in rows:
+        self.add_older(list(rows))
+
+    def add_older(self, rows: Sequence[Row]) -> None:
+        """rows: the oldest first"""
+        for row in reversed(rows):
             for key in row.values:
-                self._rows.setdefault((key, row.label), {}).setdefault(row.step, []).append(row)
+                self._rows.setdefault((key, row.label), {}).setdefault(row.step, []).insert(0, row)
 
     def take(self, key: str, label: Any, step: int, value: Any) -> Row | None:
         """The row in which the value was first logged."""
@@ -43,20 +47,20 @@ class Repeats:
         if step and by_step.get(step):
             return by_step[step].pop(0)
         is_any_value = label is not None and not step
-        for rows in by_step.values() if label is not None or not step else [by_step.get(0, [])]:
+        for rows in (by_step[each] for each in sorted(by_step)) if label is not None or not step else [by_step.get(0, [])]:
             for index, row in enumerate(rows):
                 if is_any_value or row.values[key] == value:
                     return rows.pop(index)
         return None
 
 
-def of_last_training(newest_first: Iterable[Row], from_step: int = 0) -> list[Row]:
-    """The rows that can be repeated, the oldest first. Steps that fall within an attempt belong to a new training.
+def of_last_training(newest_first: Iterable[Row], from_step: int = 0) -> Iterator[Row]:
+    """The rows that can be repeated, the newest first. Steps that fall within an attempt belong to a new training.
 
     from_step: rows of earlier steps are not needed"""
-    rows: list[Row] = []
+    later = None
     for row in newest_first:
-        if 0 < row.step < from_step or (rows and row.attempt == rows[-1].attempt and row.step > rows[-1].step):
-            break
-        rows.append(row)
-    return rows[::-1]
+        if 0 < row.step < from_step or (later and row.attempt == later.attempt and row.step > later.step):
+            return
+        yield row
+        later = row

@@ -11,12 +11,14 @@ import re
 import socket
 import sys
 import traceback
-from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple, TypeVar
 
 from .._groups import signing
 from .._recovery.rank import say
 from . import process
+
+T = TypeVar("T")
 
 RUNS_MAX = 256  # of one rank and library
 PURPOSE = b"logger runs"
@@ -105,6 +107,15 @@ def choose(earlier: Sequence[Known], asked: Request) -> Choice:
     return Choice(reason=f"{len(alike)} earlier runs look like it; give each training's run a name of its own" if alike else "")
 
 
+def reopened(library: str, choice: Choice, call: Callable[[], T]) -> T | None:
+    """Makes the call with Muster's arguments. Returns None if it fails, so that the script's own call can follow."""
+    try:
+        return call()
+    except Exception as error:  # noqa: BLE001 (each library has errors of its own)
+        say(f"{library} cannot continue the run {choice.place}, so the script's call is made unchanged: {error!r:.300}")
+        return None
+
+
 class Runs:
     """The logger runs of one library, in a process that has a rank."""
 
@@ -124,7 +135,7 @@ class Runs:
         return choose([each for each in known if each.attempt != process.attempt() and each.place not in taken], asked)
 
     def opened(self, asked: Request, choice: Choice, place: str, file: str = "") -> Sequence[str]:
-        """Returns the files that the run has had so far."""
+        """Returns the files that the run has had so far. A run that could not be continued is forgotten."""
         known = self._read()
         files = next((each.files for each in known if each.place == place), ())
         if place == choice.place != asked.place:
@@ -132,7 +143,7 @@ class Runs:
         elif choice.reason and all(each.place != place for each in known):
             say(f"{self._library} logs to a new run, {place}, because {choice.reason}")
         new = Known(asked.name, asked.detail, place, process.attempt() or "", files=[*files, file] if file else files)
-        self._write([*(each for each in known if each.place != place), new][-RUNS_MAX:])
+        self._write([*(each for each in known if each.place not in (place, choice.place)), new][-RUNS_MAX:])
         self._own[place], self._ended_last = False, []
         atexit.unregister(self._exits)
         atexit.register(self._exits)  # ahead of the library's own handler, which closes its runs

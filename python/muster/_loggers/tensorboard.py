@@ -35,7 +35,13 @@ def attach(module: ModuleType, patches: Patches) -> None:
 def _open(plain: Callable[..., None], writer: Any, log_dir: Any = None, comment: str = "", *arguments: Any, **named: Any) -> None:
     asked, choice = _find(log_dir, comment) or (None, runs.Choice())
     is_moved = asked and choice.place not in ("", asked.place)
-    plain(writer, choice.place if is_moved else log_dir, comment, *arguments, **named)
+
+    def open_in(folder: Any) -> bool:
+        plain(writer, folder, comment, *arguments, **named)
+        return True
+
+    if not (is_moved and runs.reopened(NAME, choice, lambda: open_in(choice.place))):
+        open_in(log_dir)
     if asked:
         _opened(writer, asked, choice)
 
@@ -122,6 +128,7 @@ def _journal(writer: Any) -> Journal | None:
 
 
 def _logged(journal: Journal) -> dict[Key, float | None]:
+    """The newest events, the oldest first."""
     return {Key(tag, row.label or 0, row.mark): value for row in journal.earlier for tag, value in row.values.items()}
 
 
@@ -129,7 +136,7 @@ def _read(writer: Any, journal: Journal) -> EventFiles:
     folder = _place(writer.get_logdir())
     if folder not in _files:
         writer.flush()
-        _files[folder] = EventFiles(folder, _logged(journal))
+        _files[folder] = EventFiles(folder, next(iter(_logged(journal)), None))
     return _files[folder]
 
 

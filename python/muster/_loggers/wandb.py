@@ -61,7 +61,9 @@ def attach(module: ModuleType, patches: Patches) -> None:
 
 def _init(plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
     asked, choice, added = _find(plain, arguments, named) or (None, runs.Choice(), {})
-    run = plain(*arguments, **{**named, **added})
+    run = runs.reopened(NAME, choice, lambda: plain(*arguments, **{**named, **added})) if added else None
+    if run is None:
+        run, added = plain(*arguments, **named), {}
     if asked:
         _opened(run, asked, choice, bool(added))
     return run
@@ -112,6 +114,7 @@ def _log_lost(run: Any, rows: Rows, journal: Journal, held: int | None) -> None:
         say(f"the last rows before the failure may be missing in {NAME}, because this host lacks the earlier offline files of {run.id}")
         held = max((row.mark[0] for row in journal.earlier), default=-1)
     rows.next, rows.is_behind = held + 1, bool(run.offline)
+    journal.read_back(lambda row: row.mark[0] > held)
     lost = [row for row in journal.earlier if row.mark[0] > held]
     for row in lost:
         step, ends, timestamp = row.mark

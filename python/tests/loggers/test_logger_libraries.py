@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import atexit
 import os
+import shutil
 import signal
 import sys
 import traceback
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -21,7 +23,7 @@ import mlflow
 import torch
 import wandb
 from muster._before_script import muster_hooks
-from muster._loggers import process, wandb_files
+from muster._loggers import event_files, journal, process, wandb_files
 from torch.utils.tensorboard import SummaryWriter
 
 NINE = [(step, float(step)) for step in range(1, 10)]
@@ -33,13 +35,15 @@ def _in_a_new_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("MLFLOW_TRACKING_URI", str(tmp_path / "mlruns"))
 
 
-def attempt(generation: int, script: Callable[[], object], is_killed: bool = False) -> None:
+def attempt(generation: int, script: Callable[[], object], is_killed: bool = False, ranks: int = 1) -> None:
+    """Runs the script as the last rank."""
     pid = os.fork()
     if not pid:
         code = 1
         try:
             atexit._clear()
-            os.environ.update(RANK="0", MUSTER_GENERATION=str(generation), MUSTER_LOGGERS=os.path.abspath("saved"))
+            os.environ.update(RANK=str(ranks - 1), WORLD_SIZE=str(ranks), LOCAL_WORLD_SIZE=str(ranks))
+            os.environ.update(MUSTER_GENERATION=str(generation), MUSTER_LOGGERS=os.path.abspath("saved"))
             muster_hooks.follow_loggers(os.path.abspath("run"))
             script()
             if is_killed:
@@ -87,6 +91,46 @@ def test_tensorboard_gets_what_a_killed_process_had_queued() -> None:
     assert logged.in_tensorboard("loss") == [NINE]
 
 
+@pytest.mark.parametrize("sizes", [(4, 2, 4), (2, 8, 1)])
+def test_the_last_rank_logs_each_step_once_over_resizes(sizes: tuple[int, ...]) -> None:
+    attempt(1, lambda: board(1, 6), is_killed=True, ranks=sizes[0])
+    attempt(2, lambda: board(4, 8), is_killed=True, ranks=sizes[1])
+    attempt(3, lambda: board(5, 9), ranks=sizes[2])
+    assert logged.in_tensorboard("loss") == [NINE]
+
+
+@pytest.mark.parametrize("redone", [3, 5000])
+def test_tensorboard_reads_only_the_end_of_a_long_run(redone: int) -> None:
+    def train(first: int, last: int) -> None:
+        writer = SummaryWriter("board")
+        process.step = lambda: 0
+        writer.add_scalar("size", 7, 0)
+        for step in steps(first, last):
+            writer.add_scalar("loss", step, step)
+        writer.flush()
+
+    def resume() -> None:
+        with mock.patch.object(event_files, "key_of", wraps=event_files.key_of) as events, mock.patch.object(
+            journal, "Row", wraps=journal.Row
+        ) as rows:
+            train(20_000 - redone, 20_001)
+        assert events.call_count < 3000 + 3 * redone > rows.call_count
+
+    attempt(1, lambda: train(1, 20_000), is_killed=True)
+    attempt(2, resume)
+    assert logged.in_tensorboard("size") == [[(0, 7.0)]]
+    assert logged.in_tensorboard("loss") == [[(step, step) for step in range(1, 20_002)]]
+
+
+def test_tensorboard_logs_where_the_script_asks_if_the_first_folder_is_unusable() -> None:
+    attempt(1, lambda: board(1, 6, log_dir="2027-01-01"), is_killed=True)
+    shutil.rmtree("2027-01-01")
+    Path("2027-01-01").touch()
+    attempt(2, lambda: board(1, 6, log_dir="2027-01-02"), is_killed=True)
+    attempt(3, lambda: board(5, 9, log_dir="2027-01-03"))
+    assert logged.in_tensorboard("loss") == [NINE]
+
+
 def test_hyperparameters_that_each_start_adds_are_one_run_in_tensorboard() -> None:
     for generation in (1, 2, 3):
         attempt(generation, lambda: SummaryWriter("board").add_hparams({"rate": 0.1}, {"best": 1.0}), is_killed=True)
@@ -111,7 +155,8 @@ def test_mlflow_gets_what_was_queued_and_keeps_its_first_parameters_and_values(c
             mlflow.end_run()
 
     attempt(1, lambda: train(1, 6, 0), is_killed=True)
-    attempt(2, lambda: train(5, 9, 0.5))
+    with mock.patch.object(mlflow.MlflowClient, "get_metric_history", side_effect=SystemExit("its cost grows with the run")):
+        attempt(2, lambda: train(5, 9, 0.5))
     assert logged.in_mlflow("loss") == [("FINISHED", NINE)]
     said = capfd.readouterr().err
     assert "resume stays 1 although it is now 5" in said
@@ -167,3 +212,21 @@ def test_wandb_numbers_on_after_a_script_that_closes_its_run_at_a_preemption() -
     attempt(1, lambda: (rows(1, 6), wandb.finish()))
     attempt(2, lambda: rows(7, 9))
     assert logged.in_wandb("loss") == [[(step - 1, value) for step, value in NINE]]
+
+
+def test_wandb_begins_another_run_if_it_refuses_the_first(capfd: pytest.CaptureFixture[str]) -> None:
+    attempt(1, lambda: rows(1, 3), is_killed=True)
+    (deleted,) = Path("wandb").glob("offline-run-*")
+    shutil.rmtree(deleted)
+    plain = wandb.init
+
+    def init(**named: object) -> object:  # as in https://github.com/wandb/wandb/issues/4897
+        if named.get("id") == deleted.name.rpartition("-")[2]:
+            raise wandb.errors.CommError("was previously created and deleted")
+        return plain(**named)
+
+    with mock.patch.object(wandb, "init", init):
+        attempt(2, lambda: (rows(1, 6), wandb.finish()))
+        attempt(3, lambda: rows(7, 9))
+    assert logged.in_wandb("loss") == [[(step - 1, value) for step, value in NINE]]
+    assert capfd.readouterr().err.count("cannot continue the run") == 1

@@ -26,7 +26,7 @@ OFFLINE = {
 def in_tensorboard(tag: str) -> list[list[tuple[int, float]]]:
     from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 
-    boards = [EventAccumulator(folder).Reload() for folder in sorted({str(file.parent) for file in Path().rglob("*tfevents*")})]
+    boards = [EventAccumulator(folder, {"scalars": 0}).Reload() for folder in sorted({str(file.parent) for file in Path().rglob("*tfevents*")})]
     return [[(each.step, round(each.value, 5)) for each in board.Scalars(tag)] for board in boards if tag in board.Tags()["scalars"]]
 
 
