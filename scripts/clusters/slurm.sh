@@ -4,6 +4,7 @@
 #   slurm.sh install | up | down
 #   slurm.sh as-user control sbatch job.sh
 #   slurm.sh on control scontrol update nodename=node2 state=drain reason=test
+#   slurm.sh quota 3                     allows the user so many nodes at a time, before the first job
 #   slurm.sh power-off node1 | power-on node1
 set -euo pipefail
 
@@ -16,7 +17,7 @@ export PATH=/usr/sbin:/usr/bin:/sbin:/bin:$PATH
 . "$(dirname "$(readlink -f "$0")")/hosts.sh"
 
 install() {
-  install_debian slurmctld slurmd slurm-client munge iproute2 util-linux
+  install_debian slurmctld slurmd slurm-client slurmdbd mariadb-server munge iproute2 util-linux
   [[ -x $TOOLS/bin/apptainer ]] || micromamba create -q -y -p "$TOOLS" -c conda-forge apptainer
 }
 
@@ -79,4 +80,28 @@ up() {
   await 60 "the nodes" all_idle
 }
 
-main "$@"
+quota() { # NODES: Slurm enforces limits only with its accounting database
+  . "$STATE/settings"
+  on control mariadb-install-db --no-defaults --user=root --datadir=/var/lib/mysql >"$STATE/control/install-db.log"
+  daemon control mariadbd --no-defaults --user=root --datadir=/var/lib/mysql --socket=/run/mysql.sock \
+    --bind-address=127.0.0.1 --skip-grant-tables
+  await 60 MariaDB on control mariadb --socket=/run/mysql.sock -e 'select 1'
+  (umask 077 && printf '%s\n' DbdHost=control SlurmUser=root StorageType=accounting_storage/mysql StorageHost=127.0.0.1 \
+    >"$STATE/etc/slurmdbd.conf")
+  printf '%s\n' AccountingStorageType=accounting_storage/slurmdbd AccountingStorageHost=control \
+    AccountingStorageEnforce=associations,limits >>"$STATE/etc/slurm.conf"
+  daemon control slurmdbd -D
+  await 60 slurmdbd on control sacctmgr -i add cluster local
+  on control sacctmgr -i add account team
+  on control sacctmgr -i add user user account=team GrpTRES="node=$1"
+  on control scontrol shutdown slurmctld
+  await 30 "the end of slurmctld" on control sh -c '! pgrep -x slurmctld'
+  daemon control slurmctld -D
+  await 60 "the nodes" all_idle
+}
+
+if [[ ${1:-} == quota ]]; then
+  quota "$2"
+else
+  main "$@"
+fi

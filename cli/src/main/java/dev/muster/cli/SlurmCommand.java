@@ -3,6 +3,8 @@ package dev.muster.cli;
 import dev.muster.cli.scheduler.BatchScript;
 import dev.muster.cli.scheduler.SlurmTime;
 import dev.muster.cli.scheduler.TrainingStep;
+import dev.muster.master.scheduler.SlurmFabric;
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -143,7 +145,20 @@ final class SlurmCommand implements Callable<Integer> {
             command);
     spec.commandLine().getOut().print(script.text());
     spec.commandLine().getOut().flush();
+    if (script.replacesNodes()) {
+      warnOfFabric();
+    }
     return ExitCodes.SUCCESS;
+  }
+
+  private void warnOfFabric() {
+    var errors = spec.commandLine().getErr();
+    try {
+      SlurmFabric.obstacle(System.getenv())
+          .ifPresent(why -> errors.println("muster: the run will request no node: " + why));
+    } catch (IOException _) {
+      // The script may be meant for another machine, and the run asks Slurm before each request.
+    }
   }
 
   private int trainingNodes(RunLine line) {

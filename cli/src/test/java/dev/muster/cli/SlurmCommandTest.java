@@ -112,6 +112,42 @@ class SlurmCommandTest {
         .doesNotContain("--mem=0");
   }
 
+  // The pairs that src/common/slurm_opt.c of Slurm 26.05 calls mutually exclusive.
+  @ParameterizedTest
+  @CsvSource({
+    "--gpus-per-node=8 --sbatch gpus-per-node=8, named twice",
+    "--sbatch gres=gpu:8 --sbatch gpus-per-node=8, named twice",
+    "--gpus-per-node=8 --sbatch gres=gpu:4, named twice",
+    "--sbatch mem=1G --sbatch mem-per-gpu=1G, together with mem-per-gpu",
+    "--sbatch cpus-per-task=1 --sbatch cpus-per-gpu=1, together with cpus-per-gpu",
+    "--sbatch exclusive --sbatch oversubscribe, together with oversubscribe",
+    "--sbatch core-spec=1 --sbatch thread-spec=1, together with thread-spec",
+    "--sbatch gpus=16 --replace-nodes 1, the whole job"
+  })
+  void givenOptionsThatSlurmRefusesTogether_thenNoScriptIsPrinted(String line, String message) {
+    assertThat(slurm((line + " train.py").split(" "))).isEqualTo(ExitCodes.USAGE);
+    assertThat(out.toString()).contains(message).doesNotContain("#SBATCH");
+  }
+
+  @Test
+  void givenFurtherResource_thenTheGpusStay() {
+    slurm("--gpus-per-node=8", "--sbatch", "gres=nvme:1", "train.py");
+    assertThat(out.toString()).contains("#SBATCH --gres=gpu:8,nvme:1\n");
+  }
+
+  @Test
+  void givenRequestOfUnnamedArrayTask_thenItHasTheFirstJobsNameAndTask() throws Exception {
+    slurm("--replace-nodes", "1", "train.py", "TASK");
+    var script = out.toString().replace(" TASK)", " $SLURM_ARRAY_TASK_ID)");
+    out.getBuffer().replace(0, out.getBuffer().length(), script);
+    var request = new HashMap<>(Map.of("MUSTER_SLURM_REQUESTS", "j", "MUSTER_SLURM_SCRIPT", "."));
+    request.putAll(Map.of("MUSTER_SLURM_FIRST_JOB", "5_3", "MUSTER_SLURM_LAUNCH", "6.0"));
+    request.put("MUSTER_SLURM_ARRAY", "SLURM_ARRAY_JOB_ID=5 SLURM_ARRAY_TASK_ID=3");
+    out.append("\nkill %1\n"); // Slurm ends the watcher of the first job.
+    submit(request);
+    assertThat(folder.resolve("j-7-a.out")).content().contains("[--name][slurm-6]", "[3]");
+  }
+
   // Without --exclusive or a number of CPUs, a task gets one: https://slurm.schedmd.com/sbatch.html
   @ParameterizedTest
   @CsvSource({

@@ -98,6 +98,11 @@ public final class SlurmCluster implements Cluster {
     setState(host, "fail");
   }
 
+  /** Allows the user so many nodes at a time. */
+  void limitNodes(int most) throws IOException {
+    slurm.call("quota", "" + most);
+  }
+
   void setState(String hosts, String state) throws IOException {
     slurm.call(
         "on", "control", "scontrol", "update", "node=" + hosts, "state=" + state, "reason=test");

@@ -57,7 +57,17 @@ final class MadeUpFleet {
         samples.write(
             RunJson.bytes(
                 new Sample(
-                    at, RunState.RUNNING, generation, step, at, loss(), 1e6, List.of(), 0, 0, false)));
+                    at,
+                    RunState.RUNNING,
+                    generation,
+                    step,
+                    at,
+                    loss(),
+                    1e6,
+                    List.of(),
+                    0,
+                    0,
+                    false)));
         samples.write('\n');
         if (at >= next) {
           write(loses(at), log);

@@ -42,6 +42,14 @@ class KubernetesReplacementTest extends ReplacementScenario {
     }
   }
 
+  /** The blocker counts as a pod too. */
+  @Override
+  String limitNodes(int most) throws IOException {
+    cluster.type("kubectl create quota nodes --hard=pods=" + (most + 1));
+    await("the quota's status", () -> cluster.get("quota", "nodes").at("/status").has("used"));
+    return "exceeded quota: nodes";
+  }
+
   private boolean may(String action) throws IOException {
     var line = "kubectl auth can-i --as=system:serviceaccount:default:llama %s || :";
     return cluster.type(line.formatted(action)).strip().equals("yes");
@@ -73,7 +81,11 @@ class KubernetesReplacementTest extends ReplacementScenario {
         unfinishedPods().stream()
             .filter(pod -> pod.at("/spec/nodeName").asText().equals(machine))
             .map(pod -> pod.at("/metadata/name").asText());
-    return !there.toList().equals(List.of("llama-blocker-0"));
+    if (!there.toList().equals(List.of("llama-blocker-0"))) {
+      return true;
+    }
+    assertThat(cluster.type("kubectl drain --dry-run=server " + machine)).contains("drained");
+    return false;
   }
 
   @Override

@@ -32,6 +32,9 @@ abstract class ReplacementScenario {
   /** Submits the run {@code llama} with these flags of {@code muster run}, and this program. */
   abstract void submit(int nodes, String flags, String program) throws IOException;
 
+  /** Allows the user only so many nodes at a time, and returns the scheduler's words for that. */
+  abstract String limitNodes(int most) throws IOException;
+
   abstract void powerOff(String machine) throws IOException;
 
   /** Returns what all nodes have printed. */
@@ -80,7 +83,7 @@ abstract class ReplacementScenario {
   }
 
   /** Returns the machines of the next ten steps that have so many ranks, and none of these. */
-  private List<String> awaitTraining(int worldSize, String... without) throws IOException {
+  List<String> awaitTraining(int worldSize, String... without) throws IOException {
     int before = steps().size();
     Wait.Poll<Optional<List<String>>> machines =
         () -> {
@@ -134,6 +137,23 @@ abstract class ReplacementScenario {
 
     stop();
     await("nothing is left", () -> leftBehind(List.of(lost)).isBlank());
+  }
+
+  @Test
+  void givenRunAtItsQuota_whenOneNodeIsSlow_thenItShrinksAndGrowsAgain() throws IOException {
+    up(4);
+    final var reason = limitNodes(3);
+    submit(3, "--nnodes 2:3 --replace-nodes 1", "replaced.py");
+    var slow = awaitTraining(3).getLast();
+    Files.createFile(workspace.folder().resolve("slow-" + slow));
+    await("the reason", () -> output().contains("waits at a quota: " + reason));
+    awaitTraining(3, slow);
+    assertThat(steps()).anyMatch(step -> step.worldSize == 2, "the run has shrunk");
+    var numbers = steps().stream().filter(step -> step.rank == 0).map(Step::number).toList();
+    assertThat(numbers).as("no step is lost").doesNotHaveDuplicates().isSorted();
+    await("the slow node is given up", () -> !holds(slow));
+    stop();
+    await("nothing is left", () -> leftBehind(List.of()).isBlank());
   }
 
   /** The cluster has no free machine, so the requests stay in the queue. */

@@ -1,8 +1,11 @@
 package dev.muster.benchmarks.clusters;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
 import java.io.IOException;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Isolated;
 
@@ -25,6 +28,41 @@ class SlurmReplacementTest extends ReplacementScenario {
     slurm.type(
         line.formatted(nodes, flags) + " --no-node-trials --elastic " + program + " | sbatch");
     await("a spare in the queue", () -> slurm.type("squeue -h -o %r").contains("JobHeldUser"));
+  }
+
+  @Override
+  String limitNodes(int most) throws IOException {
+    slurm.limitNodes(most);
+    return "AssocGrpNodeLimit";
+  }
+
+  /** Slurm starts task 1 as job 2, and task 2 as job 1, which is also the number of the array. */
+  @Test
+  void givenArrayOfUnnamedRuns_whenTaskLosesNode_thenItsRequestJoinsIt() throws IOException {
+    up(3);
+    slurm.type(
+        "muster slurm --nodes 2 --nnodes 1:2 --time 30 --replace-nodes 1 --spares 0"
+            + " --no-node-trials --sbatch array=1-2%1 --elastic replaced.py"
+            + " | sed 's/^mkdir -p \"$exits\"/((SLURM_ARRAY_TASK_ID == 2)) || exit 0; &/' | sbatch");
+    replaceUnnamedNode("slurm-1");
+  }
+
+  @Test
+  void givenUnnamedRun_whenItLosesNode_thenItsRequestJoinsIt() throws IOException {
+    up(3);
+    slurm.type(
+        "muster slurm --nodes 2 --nnodes 1:2 --time 30 --replace-nodes 1 --spares 0"
+            + " --no-node-trials --elastic replaced.py | sbatch");
+    replaceUnnamedNode("slurm-1");
+  }
+
+  private void replaceUnnamedNode(String name) throws IOException {
+    var lost = awaitTraining(2).getLast();
+    powerOff(lost);
+    awaitTraining(2, lost);
+    assertThat(slurm.type("ls runs")).isEqualTo(name + "\n");
+    slurm.type("muster stop " + name);
+    await("nothing is left", () -> leftBehind(List.of(lost)).isBlank());
   }
 
   @Override

@@ -39,7 +39,7 @@ record Manifests(PodTemplate pod, String namespace, Map<String, String> labels, 
   /** Returns the objects that run the pods. */
   List<Map<String, Object>> workload(Kind kind) {
     return switch (kind) {
-      case JOB -> List.of(service(), object("batch/v1", "Job", jobSpec()));
+      case JOB -> List.of(service(), job());
       case JOBSET -> List.of(object("jobset.x-k8s.io/v1alpha2", "JobSet", jobSetSpec(Map.of())));
       case TRAINJOB -> List.of(trainingRuntime(), trainJob());
     };
@@ -75,6 +75,15 @@ record Manifests(PodTemplate pod, String namespace, Map<String, String> labels, 
     var spec =
         map("clusterIP", "None", "publishNotReadyAddresses", true, "selector", pod.selector());
     return object("v1", "Service", spec);
+  }
+
+  private Map<String, Object> job() {
+    var annotations = pod.replacements().jobAnnotations(this);
+    var metadata = metadata(pod.name());
+    if (!annotations.isEmpty()) {
+      metadata.put("annotations", annotations);
+    }
+    return map("apiVersion", "batch/v1", "kind", "Job", "metadata", metadata, "spec", jobSpec());
   }
 
   /**
@@ -151,8 +160,11 @@ record Manifests(PodTemplate pod, String namespace, Map<String, String> labels, 
   }
 
   Map<String, Object> header(String version, String kind, String name) {
-    var metadata = map("name", name, "namespace", namespace, "labels", allLabels());
-    return map("apiVersion", version, "kind", kind, "metadata", metadata);
+    return map("apiVersion", version, "kind", kind, "metadata", metadata(name));
+  }
+
+  private Map<String, Object> metadata(String name) {
+    return map("name", name, "namespace", namespace, "labels", allLabels());
   }
 
   private Map<String, Object> allLabels() {

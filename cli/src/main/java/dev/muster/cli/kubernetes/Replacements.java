@@ -2,6 +2,7 @@ package dev.muster.cli.kubernetes;
 
 import static dev.muster.cli.kubernetes.Yaml.map;
 
+import dev.muster.cli.UserError;
 import dev.muster.master.scheduler.SchedulerDesk;
 import java.util.ArrayList;
 import java.util.List;
@@ -17,6 +18,7 @@ import java.util.stream.IntStream;
  */
 record Replacements(String name, int cap) {
   private static final String RBAC = "rbac.authorization.k8s.io";
+  private static final String KUEUE = "kueue.x-k8s.io";
   private static final String OCCUPIES = "muster.dev/occupies-node";
 
   boolean isOn() {
@@ -55,18 +57,51 @@ record Replacements(String name, int cap) {
       objects.add(manifests.header("v1", "ServiceAccount", name));
     }
     var role = manifests.header(RBAC + "/v1", "Role", name);
-    role.put(
-        "rules",
-        List.of(
-            rule("batch", "jobs", List.of(name), "get", "patch"),
-            rule("", "pods", blockers(), "get", "patch", "delete"),
-            rule("", "pods/binding", blockers(), "create")));
+    var controller = name + "-blockers";
+    var rules =
+        new ArrayList<>(
+            List.of(
+                rule("batch", "jobs", List.of(name), "get", "patch"),
+                rule("", "pods", blockers(), "get", "patch", "delete"),
+                rule("", "pods/binding", blockers(), "create"),
+                rule("", "configmaps", List.of(controller), "get", "patch"),
+                rule("", "events", List.of(), "list")));
+    if (isElasticUnderKueue(manifests)) {
+      rules.add(rule(KUEUE, "workloads", List.of(), "list"));
+    }
+    role.put("rules", rules);
     var binding = manifests.header(RBAC + "/v1", "RoleBinding", name);
     binding.put("roleRef", map("apiGroup", RBAC, "kind", "Role", "name", name));
     binding.put("subjects", List.of(map("kind", "ServiceAccount", "name", account(flags))));
-    objects.addAll(List.of(role, binding));
+    objects.addAll(List.of(role, binding, manifests.header("v1", "ConfigMap", controller)));
     blockers().forEach(blocker -> objects.add(blocker(blocker, manifests)));
     return objects;
+  }
+
+  /** Kueue would gate the pods of an elastic Job that is in no queue, and never release them. */
+  private boolean isElasticUnderKueue(Manifests manifests) {
+    return isOn() && manifests.labels().containsKey(KUEUE + "/queue-name");
+  }
+
+  /**
+   * Returns the annotations of the run's Job.
+   *
+   * @throws UserError if Kueue would refuse that Job
+   */
+  Map<String, String> jobAnnotations(Manifests manifests) {
+    if (!isElasticUnderKueue(manifests)) {
+      return Map.of();
+    }
+    for (var kind : List.of("required", "preferred")) {
+      var topology = "%s/podset-%s-topology".formatted(KUEUE, kind);
+      if (manifests.pod().flags().annotations.containsKey(topology)) {
+        throw UserError.usage(
+            "Kueue does not resize a Job with %s; instead of --replace-nodes, add spare nodes by"
+                    .formatted(topology)
+                + " --pods");
+      }
+    }
+    return Map.of(KUEUE + "/elastic-job", "true");
   }
 
   String account(PodFlags flags) {
@@ -103,6 +138,7 @@ record Replacements(String name, int cap) {
             "tolerations", List.of(map("operator", "Exists")),
             "containers", List.of(container));
     var metadata = map("name", pod, "namespace", manifests.namespace(), "labels", label());
+    metadata.put("annotations", map("cluster-autoscaler.kubernetes.io/safe-to-evict", "true"));
     return map("apiVersion", "v1", "kind", "Pod", "metadata", metadata, "spec", spec);
   }
 }

@@ -20,7 +20,8 @@ import java.util.stream.Stream;
  * @param runName empty if the run is named after its job
  * @param nodes including spare nodes
  * @param saveSeconds how long before the time limit the run is stopped
- * @param replacesNodes whether the run may submit the script again, which adds {@code requests.sh}
+ * @param replacesNodes whether the run may submit the script again, which adds {@code first-job.sh}
+ *     and {@code requests.sh}
  * @param requests the user's options for sbatch, as {@code NAME} or {@code NAME=VALUE}
  * @param command what each node runs: the program, {@code run}, and its words
  */
@@ -39,8 +40,15 @@ public record BatchScript(
 
   private static final List<String> MEMORY = List.of("mem", "mem-per-cpu", "mem-per-gpu");
 
+  private static final String GRES = "gres=";
+
   private static final List<String> FIXED =
       List.of("nodes", "ntasks", "ntasks-per-node", "ntasks-per-gpu", "signal", "wrap");
+
+  /** Slurm takes at most one option of each list (slurm_opt.c). */
+  private static final List<List<String>> EXCLUSIVE =
+      List.of(
+          CPUS, MEMORY, List.of("exclusive", "oversubscribe"), List.of("core-spec", "thread-spec"));
 
   /**
    * Returns the script.
@@ -52,9 +60,13 @@ public record BatchScript(
     directives().forEach((name, value) -> lines.add("#SBATCH --" + name + value));
     var words = command.stream().map(ShellLine::quoted).collect(Collectors.toList());
     if (runName.isEmpty()) {
-      words.addAll(2, List.of("--name", "\"slurm-$SLURM_JOB_ID\""));
+      var job = replacesNodes ? "$first_job" : "$SLURM_JOB_ID";
+      words.addAll(2, List.of("--name", "\"slurm-" + job + "\""));
     }
     lines.add("");
+    if (replacesNodes) {
+      lines.add(resource("first-job.sh"));
+    }
     lines.add("command=(" + String.join(" ", words) + ")");
     lines.add("max_requeues=" + maxRequeues);
     lines.addAll(step.settings());
@@ -70,7 +82,8 @@ public record BatchScript(
   /** Maps each option's name to the rest of its directive. */
   private Map<String, String> directives() {
     var asked = new LinkedHashMap<String, String>();
-    requests.forEach(request -> add(request, asked));
+    joinedResources().forEach(request -> add(request, asked));
+    requireCompatible(asked);
     for (var name : FIXED) {
       if (asked.containsKey(name)) {
         throw UserError.usage(
@@ -102,6 +115,43 @@ public record BatchScript(
     }
     directives.putAll(asked);
     return directives;
+  }
+
+  /** Of several {@code --gres}, Slurm would take only the last. */
+  private List<String> joinedResources() {
+    var split = requests.stream().collect(Collectors.partitioningBy(it -> it.startsWith(GRES)));
+    var resources =
+        split.get(true).stream().map(it -> it.substring(GRES.length())).distinct().toList();
+    var joined = new ArrayList<>(split.get(false));
+    if (!resources.isEmpty()) {
+      joined.addFirst(GRES + String.join(",", resources));
+    }
+    long gpus =
+        Stream.concat(resources.stream(), split.get(false).stream())
+            .filter(it -> it.matches("(.*,)?gpu([:,].*)?|gpus-per-node=.*"))
+            .count();
+    if (gpus > 1) {
+      throw UserError.usage(
+          "the GPUs of a node are named twice; give only one of --gpus-per-node, --sbatch gres=gpu"
+              + " and --sbatch gpus-per-node");
+    }
+    return joined;
+  }
+
+  private void requireCompatible(Map<String, String> asked) {
+    for (var names : EXCLUSIVE) {
+      var given = names.stream().filter(asked::containsKey).toList();
+      if (given.size() > 1) {
+        throw UserError.usage(
+            "Slurm refuses --sbatch %s together with %s; give only one"
+                .formatted(given.getFirst(), given.getLast()));
+      }
+    }
+    if (replacesNodes && asked.containsKey("gpus")) {
+      throw UserError.usage(
+          "with --sbatch gpus, each requested node would ask for the GPUs of the whole job; use"
+              + " --gpus-per-node");
+    }
   }
 
   private static void add(String request, Map<String, String> directives) {

@@ -13,6 +13,7 @@ import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToMaster;
 import java.util.ArrayList;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -37,6 +38,7 @@ final class FaultyNodes {
   private final WorkerDevices devices;
   private final Map<NodeId, Fault> faults = new TreeMap<>();
   private final Set<Integer> movedRanks = new HashSet<>();
+  private final Set<NodeId> kept = new HashSet<>(); // at a quota
   private boolean areReplaced;
   private boolean isArmed;
 
@@ -78,6 +80,29 @@ final class FaultyNodes {
   Optional<String> of(Node node) {
     boolean stays = node.usable() && job.group().spans(node.id) && !risks.losesNoStep();
     return stays ? Optional.empty() : recorded(node);
+  }
+
+  /** Drains one of these nodes without a successor, if the run can train on the other nodes. */
+  void makeRoom(List<String> inTheWay, Effects<JobEvent> fx) {
+    if (!risks.mayDrain()) {
+      return;
+    }
+    for (var name : inTheWay) {
+      var node = fleet.node(new NodeId(name));
+      var fault = recorded(node).filter(_ -> node.usable() && !node.leaves());
+      if (fault.isPresent() && groupLife.continuesWithout(node)) {
+        var reason = RiskyNodes.OWN + fault.get() + ", and the quota has no room for its successor";
+        risks.reported(List.of(new ToMaster.NodeRisk(node.id, reason, true)), fx);
+        return;
+      }
+      if (fault.isPresent() && kept.add(node.id)) {
+        fx.note(
+            "scheduler.kept",
+            ("node %s stays, because the run cannot train without it, and the quota has no room for"
+                    + " its successor; raise the quota, or run muster drain %s to wait for one")
+                .formatted(node.id, node.id));
+      }
+    }
   }
 
   /** The nodes may have changed. */

@@ -112,6 +112,7 @@ final class NodeReplacement {
 
   private void decide(JobEvent.SchedulerAnswered answer, Effects<JobEvent> fx) {
     var orders = requests.decide(decidedOn, answer.listing(), fx.nowNs());
+    faults.makeRoom(requests.inTheWay(), fx);
     pollDueNs = Long.MAX_VALUE;
     if (!orders.isEmpty()) {
       ask(orders, fx);

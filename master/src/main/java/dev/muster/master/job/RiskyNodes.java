@@ -135,11 +135,13 @@ final class RiskyNodes {
     return !job.hasStandIns() || job.files().durable();
   }
 
+  /** Returns whether a node can leave now without a loss of steps. */
+  boolean mayDrain() {
+    return losesNoStep() && job.phase() == Phase.TRAINING && drain.isEmpty();
+  }
+
   private boolean mayHandOver() {
-    return losesNoStep()
-        && job.phase() == Phase.TRAINING
-        && job.group().worldSize() >= job.spec().workers()
-        && drain.isEmpty();
+    return mayDrain() && job.group().worldSize() >= job.spec().workers();
   }
 
   /** Any spare node may get the ranks, so all must qualify, or ranks could move back and forth. */

@@ -112,7 +112,7 @@ public final class SchedulerDesk {
               .orElseThrow(() -> new IOException("this installation has no client for Kubernetes"))
               .open(environment);
     } else if (scheduler == null) {
-      scheduler = new SlurmScheduler(environment);
+      scheduler = new SlurmScheduler(environment, SlurmClients::new);
     }
     return scheduler;
   }

@@ -15,11 +15,12 @@ import java.util.regex.Pattern;
  * Runs Slurm's clients without a shell, and without the variables of the step that calls them:
  * {@code sbatch} would take those for options, and hand them to the new job.
  */
-final class SlurmClients {
+class SlurmClients {
   private static final long LIMIT_SECONDS = 60;
   private static final Pattern OF_THIS_STEP =
       Pattern.compile(
-          "(?!SLURM_CONF)(SLURMD?|SRUN|SQUEUE|SCANCEL|PMIX?)_.*|SBATCH_(ARRAY_INX|DEPENDENCY|WAIT)"
+          "(?!SLURM_CONF)(SLURMD?|SRUN|SQUEUE|SCANCEL|PMIX?)_.*"
+              + "|SBATCH_(ARRAY_INX|DEPENDENCY|WAIT|GPUS_PER_NODE|SEGMENT_SIZE)"
               + "|(CUDA|ROCR|HIP)_VISIBLE_DEVICES|GPU_DEVICE_ORDINAL|ZE_AFFINITY_MASK"
               + "|HOSTNAME|TMPDIR|ENVIRONMENT|MUSTER_SHARED_NOTE|MUSTER_SLURM_.*");
 

@@ -1,6 +1,7 @@
 package dev.muster.master.scheduler;
 
 import dev.muster.master.supply.SchedulerListing;
+import dev.muster.master.supply.SchedulerListing.Delay;
 import dev.muster.master.supply.SchedulerListing.Request;
 import dev.muster.master.supply.SchedulerListing.State;
 import dev.muster.master.supply.SchedulerOrder;
@@ -17,8 +18,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.function.Function;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * A running Slurm job cannot gain nodes, so each request is a job of one node with the script of
@@ -26,20 +30,34 @@ import java.util.stream.Collectors;
  * them, and they end with the first job ({@code requests.sh} of {@code muster slurm}).
  */
 final class SlurmScheduler implements NodeScheduler {
+  private static final Logger LOG = LoggerFactory.getLogger(SlurmScheduler.class);
   private static final String FIRST_JOB = "MUSTER_SLURM_FIRST_JOB";
   private static final String SCRIPT = "MUSTER_SLURM_SCRIPT";
   private static final String SIZE = "MUSTER_SLURM_NODES";
   private static final String LAUNCH = "MUSTER_SLURM_LAUNCH";
   private static final String NAME = "MUSTER_SLURM_REQUESTS";
+  private static final String ARRAY = "MUSTER_SLURM_ARRAY";
   private static final String JOB = "job ";
 
-  /** Directives that would tie a request to the first job's nodes or to its moment. */
+  /**
+   * Directives that would tie a request to the first job's nodes, its size or its moment. The
+   * request's {@code --gres} includes the GPUs, and Slurm refuses it beside {@code
+   * --gpus-per-node}.
+   */
   private static final Pattern OF_FIRST_JOB =
       Pattern.compile(
-          "(?m)^#SBATCH\\s+(--(nodelist|nodefile|array|dependency|begin|deadline|hold|exclude|wait)"
-              + "(?![\\w-])|-[wFadbHxW]).*\\R");
+          "(?m)^#SBATCH\\s+(--(nodelist|nodefile|array|dependency|begin|deadline|hold|exclude|wait"
+              + "|segment|gpus-per-node)(?![\\w-])|-[wFadbHxW]).*\\R");
+
+  /** The limits on what a user's or an account's jobs hold together (job_state_reason.c). */
+  private static final Pattern QUOTA =
+      Pattern.compile(
+          "(?i)(Assoc|QOS)Grp(Cpu|Node|Mem|Memory|GRES|Billing)(Limit|RunMinutes(Limit)?)?"
+              + "|(QOS)?Max(Cpu|Node|Memory|GRES|Billing)(RunMins)?Per(User|Account)(Limit)?"
+              + "|(Association|QOS)ResourceLimit");
 
   private final Map<String, String> environment;
+  private final Map<String, String> users;
   private final SlurmClients clients;
   private final String firstJob;
   private final String name;
@@ -72,18 +90,31 @@ final class SlurmScheduler implements NodeScheduler {
       return new Job(
           f[0], f[1], f[2], f[3], f[4], f[5], f[6], f[7], f[8], f[9], f[10], f[11], f[12]);
     }
+
+    Delay delay() {
+      return state.equals("PENDING") && !reason.equals("None")
+          ? new Delay(reason, QUOTA.matcher(reason).matches())
+          : Delay.NONE;
+    }
+
+    /** Returns the time that is left as a limit for another job; empty if there is no limit. */
+    String limit() {
+      return timeLeft.matches("[0-9:-]+") ? timeLeft : "";
+    }
   }
 
-  SlurmScheduler(Map<String, String> ofMaster) throws IOException {
+  SlurmScheduler(
+      Map<String, String> ofMaster, Function<Map<String, String>, SlurmClients> clientsOfUser)
+      throws IOException {
     if (!isOffered(ofMaster)) {
       throw new IOException(
           "it was not started by a script of muster slurm or muster kubernetes with"
               + " --replace-nodes");
     }
     environment = ofMaster;
-    var users = new HashMap<>(ofMaster);
+    users = new HashMap<>(ofMaster);
     UserEnvironment.restore(users);
-    clients = new SlurmClients(users);
+    clients = clientsOfUser.apply(users);
     firstJob = ofMaster.get(FIRST_JOB);
     name = ofMaster.get(NAME);
   }
@@ -103,13 +134,14 @@ final class SlurmScheduler implements NodeScheduler {
           !job.state.equals("PENDING")
               ? State.RUNNING
               : job.reason.equals("JobHeldUser") ? State.HELD : State.QUEUED;
-      requests.add(new Request(JOB + job.id, state, job.nodes, true));
+      requests.add(new Request(JOB + job.id, state, job.nodes, true, job.delay()));
     }
     for (var list : jobs.stream().map(Job::excluded).distinct().toList()) {
       excluded.addAll(hosts(list));
     }
     int size = first.state.equals("RUNNING") ? Integer.parseInt(environment.get(SIZE)) : 0;
-    return new SchedulerListing(size, Set.copyOf(hosts(first.nodes)), requests, excluded);
+    var returnable = Set.copyOf(hosts(first.nodes));
+    return new SchedulerListing(size, returnable, first.batchHost, requests, excluded);
   }
 
   private Job first() throws IOException {
@@ -141,10 +173,7 @@ final class SlurmScheduler implements NodeScheduler {
       case SchedulerOrder.Submit submit -> {
         return JOB + submit(submit);
       }
-      case SchedulerOrder.Release release -> {
-        exclude(number(release.id()), release.excluded());
-        clients.run("scontrol", "release", number(release.id()));
-      }
+      case SchedulerOrder.Release release -> release(number(release.id()), release.excluded());
       case SchedulerOrder.Cancel cancel -> clients.run("scancel", number(cancel.id()));
       case SchedulerOrder.KeepOff keepOff -> keepOff(keepOff.host());
       case SchedulerOrder.GiveBack giveBack -> giveBack(giveBack.node());
@@ -156,8 +185,26 @@ final class SlurmScheduler implements NodeScheduler {
     return id.substring(JOB.length());
   }
 
+  /** With the time limit of its submission, a spare might not fit before a maintenance. */
+  private void release(String job, List<String> excluded) throws IOException {
+    exclude(job, excluded);
+    var limit = first().limit();
+    try {
+      if (!limit.isEmpty()) {
+        clients.run("scontrol", "update", "JobId=" + job, "TimeLimit=" + limit);
+      }
+    } catch (IOException refused) { // only an operator may raise a limit, as for the first job
+      LOG.info("job {} keeps its time limit", job, refused);
+    }
+    clients.run("scontrol", "release", job);
+  }
+
   /** Options that were given on the command line of sbatch are not in the script. */
   private String submit(SchedulerOrder.Submit order) throws IOException {
+    var obstacle = SlurmFabric.obstacle(clients, users);
+    if (obstacle.isPresent()) {
+      throw new IOException(obstacle.get());
+    }
     var first = first();
     var command = new ArrayList<>(List.of("sbatch", "--parsable", "--nodes=1", "--no-requeue"));
     add(command, "job-name", name);
@@ -168,14 +215,14 @@ final class SlurmScheduler implements NodeScheduler {
     add(command, "reservation", first.reservation);
     add(command, "constraint", first.features);
     add(command, "gres", first.gres.replaceAll("(^|,)gres[:/]", "$1"));
-    add(command, "time", first.timeLeft.matches("[0-9:-]+") ? first.timeLeft : "");
+    add(command, "time", first.limit());
     add(command, "exclude", known(order.excluded()));
     if (order.isHeld()) {
       command.add("--hold");
     }
     var passed = new HashMap<String, String>();
-    Set.of(FIRST_JOB, SCRIPT, SIZE, LAUNCH, NAME)
-        .forEach(it -> passed.put(it, environment.get(it)));
+    Set.of(FIRST_JOB, SCRIPT, SIZE, LAUNCH, NAME, ARRAY)
+        .forEach(it -> passed.put(it, environment.getOrDefault(it, "")));
     command.add("--export=ALL");
     var script = Files.readString(Path.of(environment.get(SCRIPT)), StandardCharsets.ISO_8859_1);
     var answer = clients.run(command, passed, OF_FIRST_JOB.matcher(script).replaceAll(""));

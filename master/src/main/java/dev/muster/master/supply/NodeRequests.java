@@ -23,6 +23,7 @@ import java.util.function.Consumer;
  * <pre>
  *   a node is missing for the grace period        a held spare is released, or a request made
  *   the scheduler refuses, or delivers nothing    the next attempt waits twice as long
+ *   a request waits at a quota                    a faulty node is to leave first
  *   more nodes are there or coming than wanted    requests are cancelled, the queued ones first
  *   a node has left the run                       its request is cancelled, or it is given back
  * </pre>
@@ -48,6 +49,7 @@ public final class NodeRequests {
   private long notBeforeNs = Long.MIN_VALUE;
   private long backOffNs = BACK_OFF_NS_MIN;
   private boolean isSettled;
+  private List<String> inTheWay = List.of();
 
   /** Knows of no request yet. */
   public NodeRequests(ReplacementPolicy policy, Consumer<Observation> notes) {
@@ -65,11 +67,17 @@ public final class NodeRequests {
     return missingSinceNs != NEVER && nowNs >= notBeforeNs && nowNs - missingSinceNs < START_NS;
   }
 
+  /** Returns the faulty nodes that the last decision found to keep a request at its quota. */
+  public List<String> inTheWay() {
+    return inTheWay;
+  }
+
   /** The listing must be newer than all earlier orders. */
   public List<SchedulerOrder> decide(NodeDemand demand, SchedulerListing listing, long nowNs) {
     var orders = new ArrayList<SchedulerOrder>();
     var requests = new ArrayList<>(listing.requests());
     isSettled = true;
+    inTheWay = List.of();
     if (demand.stage() == Stage.ENDING || listing.size() == 0) {
       requests.removeIf(request -> request.state() == State.RUNNING);
       requests.reversed().forEach(request -> cancel(request, "the run is ending", orders));
@@ -81,6 +89,7 @@ public final class NodeRequests {
     keepOff(demand, orders);
     giveBack(demand, listing, orders);
     var coming = requests.stream().filter(request -> isComing(request, demand)).toList();
+    explain(coming, demand, listing);
     int size = Math.min(listing.size(), demand.most());
     int missing = size - demand.sound().size() - coming.size();
     missingSinceNs = missing > 0 ? Math.min(missingSinceNs, nowNs) : NEVER;
@@ -96,6 +105,24 @@ public final class NodeRequests {
     dropSurplus(demand, listing, requests, nowNs, orders);
     isSettled &= coming.isEmpty() && orders.isEmpty();
     return orders;
+  }
+
+  private void explain(List<Request> coming, NodeDemand demand, SchedulerListing listing) {
+    for (var request : coming) {
+      var delay = request.delay();
+      // The amounts in a reason change with the load of the cluster.
+      var kind = request.id() + " " + delay.reason().replaceAll("[0-9]+", "");
+      if (!delay.reason().isEmpty() && said.add(kind)) {
+        var how = delay.isQuota() ? " waits at a quota: " : " waits: ";
+        note("scheduler.waiting", request.id() + how + delay.reason(), request.id());
+      }
+    }
+    if (coming.stream().anyMatch(request -> request.delay().isQuota())) {
+      inTheWay =
+          demand.faulty().keySet().stream()
+              .filter(node -> !demand.gone().containsKey(node) && !node.equals(listing.anchor()))
+              .toList();
+    }
   }
 
   private static boolean isComing(Request request, NodeDemand demand) {

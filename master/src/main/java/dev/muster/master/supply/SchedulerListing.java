@@ -8,11 +8,12 @@ import java.util.Set;
  *
  * @param size nodes that the user has asked it for; 0 while the user's own job is ending
  * @param returnable nodes of the user's own job that can be given back
+ * @param anchor the node that stays allocated as long as that job; empty if there is none
  * @param requests the oldest first
  * @param excluded hosts that the requests avoid
  */
 public record SchedulerListing(
-    int size, Set<String> returnable, List<Request> requests, Set<String> excluded) {
+    int size, Set<String> returnable, String anchor, List<Request> requests, Set<String> excluded) {
 
   /** How far a request has come. */
   public enum State {
@@ -29,5 +30,20 @@ public record SchedulerListing(
    * @param node the name under which it joins the run; empty if that is not known yet
    * @param isCancellable false if later requests have to be cancelled first
    */
-  public record Request(String id, State state, String node, boolean isCancellable) {}
+  public record Request(String id, State state, String node, boolean isCancellable, Delay delay) {
+    /** Creates a request for which the scheduler names no delay. */
+    public Request(String id, State state, String node, boolean isCancellable) {
+      this(id, state, node, isCancellable, Delay.NONE);
+    }
+  }
+
+  /**
+   * Why a request is still queued.
+   *
+   * @param reason the scheduler's words; empty if it gives none
+   * @param isQuota the run's own nodes count against the limit that the request has reached
+   */
+  public record Delay(String reason, boolean isQuota) {
+    public static final Delay NONE = new Delay("", false);
+  }
 }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.master.supply.NodeDemand.Absence;
 import dev.muster.master.supply.NodeDemand.Stage;
+import dev.muster.master.supply.SchedulerListing.Delay;
 import dev.muster.master.supply.SchedulerListing.Request;
 import dev.muster.master.supply.SchedulerListing.State;
 import dev.muster.master.supply.SchedulerOrder.Outcome;
@@ -43,7 +44,8 @@ class NodeRequestsTest {
     for (int second = 0; second < seconds; second++) {
       nowNs += SECOND;
       var demand = new NodeDemand(stage, 3, sound, Set.of(), faulty, gone);
-      var listing = new SchedulerListing(3, Set.of("a", "b", "c"), List.copyOf(queue), Set.of());
+      var own = Set.of("a", "b", "c");
+      var listing = new SchedulerListing(3, own, "a", List.copyOf(queue), Set.of());
       var decided = requests.decide(demand, listing, nowNs);
       orders.addAll(decided);
       requests.ordered(decided.stream().map(this::obey).toList(), nowNs);
@@ -96,6 +98,30 @@ class NodeRequestsTest {
     assertThat(notes)
         .containsExactly("a node is requested as job 1: " + reason, "node d has come with job 1");
     assertThat(requests.isSettled()).isTrue();
+  }
+
+  private void delay(String reason, boolean isQuota) {
+    queue.replaceAll(r -> new Request(r.id(), r.state(), "", true, new Delay(reason, isQuota)));
+    pass(60);
+  }
+
+  @Test
+  void givenRequestsThatWait_thenEachReasonIsToldOnceAndOnlyQuotaMovesNodes() {
+    for (var node : List.of("a", "c")) {
+      sound.remove(node);
+      faulty.put(node, new Absence(node, "is slow", false));
+    }
+    pass(20);
+    delay("Priority", false);
+    assertThat(requests.inTheWay()).isEmpty();
+    delay("QOSGrpNodeLimit", true);
+    assertThat(requests.inTheWay()).as("a runs the batch script").containsExactly("c");
+    gone.put("c", new Absence("c", "is slow", false));
+    delay("QOSGrpNodeLimit", true);
+    assertThat(requests.inTheWay()).isEmpty();
+    assertThat(notes)
+        .filteredOn(note -> note.startsWith("job 1 "))
+        .containsExactly("job 1 waits: Priority", "job 1 waits at a quota: QOSGrpNodeLimit");
   }
 
   @Test

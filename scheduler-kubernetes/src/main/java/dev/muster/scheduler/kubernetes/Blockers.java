@@ -2,9 +2,11 @@ package dev.muster.scheduler.kubernetes;
 
 import static dev.muster.scheduler.kubernetes.KubernetesScheduler.call;
 
+import io.fabric8.kubernetes.api.model.HasMetadata;
 import io.fabric8.kubernetes.api.model.Pod;
 import io.fabric8.kubernetes.api.model.batch.v1.Job;
 import io.fabric8.kubernetes.client.KubernetesClient;
+import io.fabric8.kubernetes.client.dsl.Resource;
 import io.fabric8.kubernetes.client.dsl.base.PatchContext;
 import io.fabric8.kubernetes.client.dsl.base.PatchType;
 import java.io.IOException;
@@ -12,8 +14,13 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 
-/** The pods that keep a run's new pods off a node. No scheduler places them. */
-record Blockers(KubernetesClient client, List<String> names) {
+/**
+ * The pods that keep a run's new pods off a node. No scheduler places them.
+ *
+ * @param controller the name of the empty ConfigMap that stands as their controller. {@code kubectl
+ *     drain} refuses a pod without one, and a Job releases each pod that it has not created.
+ */
+record Blockers(KubernetesClient client, List<String> names, String controller) {
   private List<Pod> existing() throws IOException {
     var pods = new ArrayList<Pod>();
     for (var name : names) {
@@ -27,14 +34,22 @@ record Blockers(KubernetesClient client, List<String> names) {
 
   /** Has Kubernetes delete them with the Job, even if no leader is left to do that. */
   void endWith(Job job) throws IOException {
-    var of = job.getMetadata();
-    var owner =
-        Map.of("apiVersion", "batch/v1", "kind", "Job", "name", of.getName(), "uid", of.getUid());
-    var patch = json(Map.of("metadata", Map.of("ownerReferences", List.of(owner))));
+    var owner = own(client.configMaps().withName(controller), job, false);
     for (var pod : existing()) {
-      var resource = client.pods().withName(pod.getMetadata().getName());
-      call(() -> resource.patch(PatchContext.of(PatchType.JSON_MERGE), patch));
+      own(client.pods().withName(pod.getMetadata().getName()), owner, true);
     }
+  }
+
+  private <T> T own(Resource<T> resource, HasMetadata owner, boolean controls) throws IOException {
+    var reference =
+        Map.of(
+            "apiVersion", owner.getApiVersion(),
+            "kind", owner.getKind(),
+            "name", owner.getMetadata().getName(),
+            "uid", owner.getMetadata().getUid(),
+            "controller", controls);
+    var patch = json(Map.of("metadata", Map.of("ownerReferences", List.of(reference))));
+    return call(() -> resource.patch(PatchContext.of(PatchType.JSON_MERGE), patch));
   }
 
   void block(String host) throws IOException {

@@ -3,11 +3,15 @@ package dev.muster.scheduler.kubernetes;
 import dev.muster.master.scheduler.NodeScheduler;
 import dev.muster.master.scheduler.SchedulerDesk;
 import dev.muster.master.supply.SchedulerListing;
+import dev.muster.master.supply.SchedulerListing.Delay;
 import dev.muster.master.supply.SchedulerListing.Request;
 import dev.muster.master.supply.SchedulerListing.State;
 import dev.muster.master.supply.SchedulerOrder;
+import io.fabric8.kubernetes.api.model.Event;
+import io.fabric8.kubernetes.api.model.EventList;
 import io.fabric8.kubernetes.api.model.batch.v1.Job;
 import io.fabric8.kubernetes.api.model.batch.v1.JobList;
+import io.fabric8.kubernetes.api.model.batch.v1.JobStatus;
 import io.fabric8.kubernetes.client.KubernetesClient;
 import io.fabric8.kubernetes.client.KubernetesClientBuilder;
 import io.fabric8.kubernetes.client.KubernetesClientException;
@@ -15,7 +19,10 @@ import io.fabric8.kubernetes.client.dsl.Resource;
 import io.fabric8.kubernetes.client.dsl.base.PatchContext;
 import io.fabric8.kubernetes.client.dsl.base.PatchType;
 import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -40,7 +47,7 @@ public final class KubernetesScheduler implements NodeScheduler {
       var job = environment.get(SchedulerDesk.KUBERNETES_JOB);
       var names = List.of(environment.getOrDefault(BLOCKERS, "").split(","));
       var client = call(() -> new KubernetesClientBuilder().build());
-      return new KubernetesScheduler(client, job, new Blockers(client, names));
+      return new KubernetesScheduler(client, job, names);
     }
   }
 
@@ -49,10 +56,10 @@ public final class KubernetesScheduler implements NodeScheduler {
   private final Blockers blockers;
   private boolean ownsBlockers;
 
-  private KubernetesScheduler(KubernetesClient client, String name, Blockers blockers) {
+  KubernetesScheduler(KubernetesClient client, String name, List<String> blockerNames) {
     this.client = client;
     this.name = name;
-    this.blockers = blockers;
+    this.blockers = new Blockers(client, blockerNames, name + "-blockers");
   }
 
   /** Turns the API server's refusal into the words for the user. */
@@ -95,14 +102,40 @@ public final class KubernetesScheduler implements NodeScheduler {
     int pods = job.getSpec().getParallelism();
     int size = pods - requested(job);
     var requests = new ArrayList<Request>();
+    var delay = size < pods ? delay(job) : Delay.NONE;
     for (int index = size; index < pods; index++) {
       var host = name + "-" + index;
-      requests.add(new Request(POD + host, State.QUEUED, host, index == pods - 1));
+      requests.add(new Request(POD + host, State.QUEUED, host, index == pods - 1, delay));
     }
     boolean ends =
         job.getMetadata().getDeletionTimestamp() != null
             || Boolean.TRUE.equals(job.getSpec().getSuspend());
-    return new SchedulerListing(ends ? 0 : size, Set.of(), requests, Set.of());
+    return new SchedulerListing(ends ? 0 : size, Set.of(), "", requests, Set.of());
+  }
+
+  /** Kueue holds a pod back after its creation, and a ResourceQuota prevents the creation. */
+  private Delay delay(Job job) {
+    try {
+      var ofKueue = Kueue.manages(job) ? new Kueue(client).delay(job) : Delay.NONE;
+      var active = Optional.ofNullable(job.getStatus()).map(JobStatus::getActive).orElse(0);
+      boolean lacksPods = active < job.getSpec().getParallelism();
+      return ofKueue.equals(Delay.NONE) && lacksPods ? failedCreation(job) : ofKueue;
+    } catch (IOException refused) {
+      return new Delay("its reason cannot be read: " + refused.getMessage(), false);
+    }
+  }
+
+  private Delay failedCreation(Job job) throws IOException {
+    var fields = Map.of("involvedObject.uid", job.getMetadata().getUid(), "reason", "FailedCreate");
+    var events = client.resources(Event.class, EventList.class).withFields(fields);
+    // The controller repeats its attempt at least once a minute, but most repeats are not recorded.
+    var since = Instant.now().minus(Duration.ofMinutes(10)).toString();
+    return call(events::list).getItems().stream()
+        .filter(it -> it.getLastTimestamp() != null && it.getLastTimestamp().compareTo(since) > 0)
+        .max(Comparator.comparing(Event::getLastTimestamp))
+        .map(event -> event.getMessage().replaceFirst("^.*? is forbidden: ", ""))
+        .map(reason -> new Delay(reason, reason.contains("exceeded quota")))
+        .orElse(Delay.NONE);
   }
 
   @Override
@@ -110,6 +143,7 @@ public final class KubernetesScheduler implements NodeScheduler {
     switch (order) {
       case SchedulerOrder.Submit _ -> {
         var job = job();
+        Kueue.requireResizable(job);
         change(job, 1);
         return POD + name + "-" + job.getSpec().getParallelism();
       }

@@ -86,7 +86,7 @@ public final class SimulatedScheduler {
       var node = request.node == null ? "" : request.node.id().name();
       listed.add(new SchedulerListing.Request(id, request.state, node, true));
     });
-    return new SchedulerListing(size, Set.of(), listed, Set.of());
+    return new SchedulerListing(size, Set.of(), "", listed, Set.of());
   }
 
   private String obey(SchedulerOrder order) {

@@ -77,6 +77,10 @@ public final class DrainHandover {
     return state.phase() == Phase.TRAINING && halt.begun();
   }
 
+  boolean continuesWithout(NodeId node) {
+    return successors.sufficeWithout(node);
+  }
+
   String cause() {
     return drain.isEmpty() ? "a node was to be drained" : drain.cause();
   }

@@ -6,6 +6,7 @@ import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.job.state.JobView;
 import dev.muster.master.job.state.WorkersPerNode;
 import dev.muster.protocol.Generation;
+import dev.muster.protocol.NodeId;
 import dev.muster.protocol.core.Effects;
 import java.util.function.Predicate;
 
@@ -61,7 +62,20 @@ public final class Successors {
 
   /** Whether those that are ready are enough for a group. */
   boolean suffice() {
-    return !layouts.sizes(job.files().atMost(Math.min(ready(), job.spec().workers()))).isEmpty();
+    return suffice(ready());
+  }
+
+  private boolean suffice(int workers) {
+    return !layouts.sizes(job.files().atMost(Math.min(workers, job.spec().workers()))).isEmpty();
+  }
+
+  /** Whether a group could form if this node left too. */
+  boolean sufficeWithout(NodeId node) {
+    return suffice(
+        seats(worker ->
+            !worker.id.node().equals(node)
+                && worker.eligible()
+                && (worker.ready() || worker.member())));
   }
 
   private int ready() {

@@ -375,6 +375,11 @@ public final class TrainingGroup {
     return fitness.verdictOn(node);
   }
 
+  /** Returns whether the other nodes could train at once if this one left. */
+  public boolean continuesWithout(Node node) {
+    return drain.continuesWithout(node.id);
+  }
+
   /** The journal holds the decision to form {@code generation}. */
   public void durable(Generation generation, Effects<JobEvent> fx) {
     if (state.phase() != Phase.ORDERED || !state.isNewest(generation)) {
