@@ -72,6 +72,18 @@ def test_the_host_does_not_wait_for_a_stream():
     assert twos.tolist() == [2, 2, 2]
 
 
+@pytest.mark.parametrize("mode, code", [("global", 900), ("thread_local", 0)])
+def test_pinning_on_another_thread_breaks_a_global_capture(mode, code):
+    graph, stream, memory = ctypes.c_void_p(), torch.cuda.Stream(), ctypes.create_string_buffer(64)
+    handle = ctypes.c_void_p(stream.cuda_stream)
+    PLAIN.cudaStreamBeginCapture(handle, ("global", "thread_local").index(mode))
+    with ThreadPoolExecutor() as other:
+        assert other.submit(PLAIN.cudaHostRegister, memory, ctypes.c_size_t(64), 0).result() == code
+    assert PLAIN.cudaStreamEndCapture(handle, ctypes.byref(graph)) == (code and 901)
+    PLAIN.cudaHostUnregister(memory)
+    PLAIN.cudaGetLastError()
+
+
 def test_memory_is_limited():
     with pytest.raises(torch.OutOfMemoryError):
         torch.empty(torch.cuda.mem_get_info()[1] + 1, dtype=torch.uint8, device="cuda")

@@ -126,6 +126,7 @@ def follow_files_without_launcher() -> None:
     is_preload_parent = not gc.isenabled()  # which must not read a rank's variables
     if not is_preload_parent and sys.argv[:1] != ["-m"] and script.is_worker():
         muster_hooks.follow_files(_run_folder())
+        muster_hooks.gate_gpus()
 
 
 def _run_folder() -> str:

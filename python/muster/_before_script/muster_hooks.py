@@ -6,8 +6,9 @@ import os
 import sys
 
 if __package__:
-    from . import muster_inputs, muster_reads
+    from . import muster_gpus, muster_inputs, muster_reads
 else:  # `sitecustomize` has imported this module
+    import muster_gpus  # type: ignore[no-redef]
     import muster_inputs  # type: ignore[no-redef]
     import muster_reads  # type: ignore[no-redef]
 
@@ -78,6 +79,7 @@ def begin(setting: str, folder: str, when_rank: WhenRank = at_once) -> bool:
         when_imported(name, attach)
     follow_loggers(run, when_rank)
     follow_files(run, when_rank)
+    gate_gpus()
     when_imported("torch.optim.optimizer", lambda module: _OptimizerHooks(module, float(seconds), run))
     if LAUNCHER in getattr(sys, "orig_argv", ()):  # `python -m` runs a module without importing it
         hand_on()
@@ -120,6 +122,11 @@ def follow_loggers(run: str, when_rank: WhenRank = at_once) -> None:
 
     for name in LOGGERS if "MUSTER_LOGGERS" in os.environ else ():
         follow(name)
+
+
+def gate_gpus() -> None:
+    """Also in a managed worker."""
+    when_imported("torch.cuda", muster_gpus.gate)
 
 
 def follow_files(run: str, when_rank: WhenRank = at_once) -> None:

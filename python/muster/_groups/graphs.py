@@ -14,6 +14,7 @@ from typing import Any
 import torch
 
 from .._patching import Patches
+from .._tensors import captures
 
 REASON = "the script captures CUDA graphs"
 CAPTURE_ERRORS = ("stream is capturing", "during capture", "capturing stream", "during cuda graph capture")
@@ -31,13 +32,11 @@ class Graphs:
         self._communicating: weakref.WeakSet[Any] = weakref.WeakSet()
 
     def watch(self, issued: Callable[[], int | None], on_first: Callable[[], None]) -> None:
-        """`torch.cuda.graph`, `make_graphed_callables` and Inductor all end up in these two methods.
-
-        issued: returns the number of collectives so far, or None if that is unknown"""
+        """issued: returns the number of collectives so far, or None if that is unknown"""
         if self._patches is not None:
             return
         self._patches = Patches()
-        for kind in (getattr(torch.cuda, "CUDAGraph", None), getattr(getattr(torch, "accelerator", None), "Graph", None)):
+        for kind in captures.kinds():
             self._patches.wrap(kind, "capture_begin", functools.partial(self._begin, issued, on_first))
             self._patches.wrap(kind, "capture_end", functools.partial(self._end, issued))
 

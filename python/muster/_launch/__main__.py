@@ -8,7 +8,7 @@ import sys
 from typing import TYPE_CHECKING, cast
 
 from .._agent import script
-from .._before_script.muster_hooks import at_once, follow_files, follow_loggers
+from .._before_script.muster_hooks import at_once, follow_files, follow_loggers, gate_gpus
 from .._overhead.frame_stack import reserves_frame_stack
 from .._recovery.fallback import FALLBACK
 from .._tensors import garbage_collection
@@ -30,6 +30,7 @@ def main() -> None:
             run_folder = os.environ.get(HOOKS_VARIABLE, "").partition(":")[2]
             follow_loggers(run_folder, when_rank)
             follow_files(run_folder, when_rank)
+            gate_gpus()
             if script.in_groups() and not program.trains_only_through_elastic():
                 garbage_collection.end_loading()  # the prelude has its own
                 Session(spare).run(program)

@@ -1,11 +1,12 @@
 """Times a matmul on each GPU and an all-reduce between them, for the agent's `GpuTiming`.
 
 It prints a line for each GPU, `gpu INDEX UUID NANOSECONDS RIGHT MODEL`, and then `all-reduce NANOSECONDS`. The quickest of many
-attempts counts, since ranks may be starting meanwhile.
+attempts counts, since the ranks are importing their libraries meanwhile.
 """
 
 from __future__ import annotations
 
+import signal
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -14,8 +15,9 @@ from datetime import timedelta
 import torch
 import torch.distributed as dist
 
-ATTEMPTS, CALLS = 20, 3  # calls in a row hide the time of a launch
+ATTEMPTS, CALLS = 40, 3  # calls in a row hide the time of a launch
 GIB = 1 << 30
+LIMIT_SECONDS = 60  # after the imports; the ranks wait for the check
 
 
 def quickest_ns(call: Callable[[], object]) -> int:
@@ -56,6 +58,7 @@ def all_reduce(store: dist.Store, index: int, count: int) -> int:
 
 
 def main() -> None:
+    signal.alarm(LIMIT_SECONDS)
     count = torch.cuda.device_count()
     for index in range(count):
         print(matmul(index), flush=True)

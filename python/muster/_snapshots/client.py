@@ -33,6 +33,12 @@ def never() -> bool:
     return False
 
 
+def _address(gpu: torch.device | None) -> str | None:
+    """On the PCI bus, by which the agent finds the GPU's NUMA node. PyTorch tells it from 2.8 on."""
+    of: Any = gpu and torch.cuda.get_device_properties(gpu)
+    return f"{of.pci_domain_id:04x}:{of.pci_bus_id:02x}:{of.pci_device_id:02x}.0" if hasattr(of, "pci_bus_id") else None
+
+
 def disk_of(welcome: dict[str, Any]) -> str | None:
     """Where states go for which shared memory has no room; None: nowhere."""
     return (welcome.get("snapshots") or [None])[-1]
@@ -107,7 +113,7 @@ class Client:
 
     def prepare(self, gpu: torch.device | None, **request: Any) -> None:
         """Has the buffers made, mapped and registered with this GPU in the background."""
-        self._preparation.begin(lambda: self._requests.send("prepare", onGpu=gpu is not None, **request), gpu)
+        self._preparation.begin(lambda: self._requests.send("prepare", onGpu=gpu is not None, gpuAddress=_address(gpu), **request), gpu)
 
     def reserve(
         self, found: dict[str, Any], gives_up: Callable[[], bool] = never, make_room: Callable[[], None] = lambda: None, **request: Any
@@ -120,6 +126,7 @@ class Client:
         if not self._preparation.wait(gives_up):
             return None
         make_room()
+        request["gpuAddress"] = _address(torch.device("cuda", torch.cuda.current_device())) if request["onGpu"] else None
         prepared_ns = time.monotonic_ns()
         answer = self._reserved(request, gives_up)
         while request["last"] and answer and not (answer["file"] or gives_up()):

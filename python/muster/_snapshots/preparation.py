@@ -10,6 +10,7 @@ from typing import Any
 
 import torch
 
+from .._tensors import captures
 from .buffers import Buffers
 from .estimate import STEPS
 
@@ -44,7 +45,10 @@ class Preparation:
             return
         self._thread = threading.Thread(target=self._map, args=(ask(), gpu), daemon=True, name="muster-buffers")
         atexit.register(self._thread.join)  # the interpreter must not end within a call of CUDA
-        self._thread.start()
+        if gpu is None:
+            self._thread.start()
+        else:
+            captures.start(self._thread)
 
     def _map(self, answer: Any, gpu: torch.device | None) -> None:
         with contextlib.suppress(OSError, RuntimeError, ValueError):

@@ -17,6 +17,7 @@ import torch
 
 from .._agent import nccl
 from .._groups import completion
+from .._tensors import captures
 from .._tensors.parts import Part
 from .buffers import Buffer
 from .client import Client, Point
@@ -187,7 +188,7 @@ class Snapshots:
         if not self._finishing:
             atexit.register(self._await_last_copy)
         self._finishing = threading.Thread(target=finish, daemon=True, name="muster-snapshot")
-        self._finishing.start()
+        captures.start(self._finishing)
         return answer
 
     def _await_last_copy(self) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection
 from typing import Any
 
 from .._data.run_view import RunView
+from .._tensors import captures
 from .buffers import LARGE_BYTES_MIN, Buffer, Buffers
 from .staging import Staging, names_of, on_gpu
 from .stripes import Stripes
@@ -113,7 +114,7 @@ class Writer:
 
         self.copied.clear()
         self._thread = threading.Thread(target=finish, daemon=True, name="muster-snapshot")
-        self._thread.start()
+        captures.start(self._thread)
 
     def finish(self) -> None:
         """The group has ended."""

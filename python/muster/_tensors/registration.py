@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import mmap
 import os
 import weakref
 
 import torch
+
+from . import captures
 
 
 class Registration:
@@ -19,7 +22,8 @@ class Registration:
         if error:
             _clear_error()
             raise RuntimeError(f"cudaHostRegister has failed with error {error}")
-        weakref.finalize(self, _unregister, whole, os.getpid()).atexit = False
+        captures.watch()
+        weakref.finalize(self, captures.outside, functools.partial(_unregister, whole, os.getpid())).atexit = False
 
 
 def _unregister(whole: torch.Tensor, process: int) -> None:

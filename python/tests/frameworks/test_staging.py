@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+import mmap
+import threading
+from concurrent.futures import Future, ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 
 import pytest
 import torch
 from muster._snapshots import staging as module
+from muster._snapshots.buffers import Buffers
+from muster._snapshots.preparation import Preparation
 from muster._snapshots.staging import Staging
 from muster._snapshots.steadiness import Steadiness
 from muster._tensors import device_sums
+from muster._tensors.registration import Registration
 
 CHANGES = {
     "negated": lambda tensor: tensor.data.neg_(),
@@ -79,3 +86,26 @@ def test_a_piece_is_steady_only_once_it_has_lasted_until_an_update() -> None:
     pieces["freed"].untyped_storage().resize_(0)
     steadiness.compare()
     assert steadiness.steady() == {"kept"}
+
+
+def test_a_capture_waits_for_the_buffers_to_be_registered(tmp_path: Path) -> None:
+    (tmp_path / "buffers").write_bytes(bytes(8192))
+    buffers, answer = Buffers(None), Future()
+    preparation, graph, ones = Preparation(buffers), torch.cuda.CUDAGraph(), torch.ones(4, device="cuda")
+    preparation.begin(lambda: answer, ones.device)
+    late = threading.Timer(1, answer.set_result, [{"file": str(tmp_path / "buffers"), "offsets": [0], "sizes": [8192]}])
+    late.start()  # stands for a slow allocation; a capture that did not wait would be under way by then
+    with torch.cuda.graph(graph):
+        preparation.wait()
+        ones.mul_(2)
+    graph.replay()
+    graph.replay()
+    assert ones.tolist() == [4] * 4
+    assert buffers.map(str(tmp_path / "buffers"), 0, 8192)[0].is_registered
+
+
+def test_a_registration_that_is_freed_during_a_capture_ends_after_it() -> None:
+    registrations, ones = [Registration(mmap.mmap(-1, 4096))], torch.ones(4, device="cuda")
+    with torch.cuda.graph(torch.cuda.CUDAGraph()), ThreadPoolExecutor() as other:
+        other.submit(registrations.clear).result()
+        ones.mul_(2)

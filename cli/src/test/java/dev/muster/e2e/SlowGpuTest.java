@@ -19,7 +19,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 class SlowGpuTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
 
-  private void join(MusterProcess master, String node, String gpus, String slow) {
+  private MusterProcess join(MusterProcess master, String node, String gpus, String slow) {
     muster.environment("CUDA_VISIBLE_DEVICES", gpus);
     muster.environment("GPU_EMULATOR_SLOW", slow);
     var run = master.folder();
@@ -28,11 +28,10 @@ class SlowGpuTest {
     var line =
         "agent --join 127.0.0.1:%d --secret %s --run-dir %s --slots 1 --node %s --host %s"
             .formatted(port, run.secret(), folder.root(), node, node);
-    muster.command(folder, line.split(" "));
+    return muster.command(folder, line.split(" "));
   }
 
-  @Test
-  void givenSlowGpu_whenItsNodeJoins_thenItIsNamed_andASpareNodeTakesOver() throws IOException {
+  private MusterProcess start() {
     var emulator = EmulatedGpus.environment();
     emulator.forEach(muster::environment);
     muster.environment("GPU_EMULATOR_DEVICES", "6");
@@ -46,7 +45,25 @@ class SlowGpuTest {
                 "-Dmuster.job.start-timeout=10m",
                 python,
                 Torch.script("timed_gpus.py"));
-    var master = muster.command(folder, line.split(" "));
+    return muster.command(folder, line.split(" "));
+  }
+
+  @Test
+  void givenAnotherProcessOnTheGpu_whenItSeemsSlow_thenItsNodeIsNotBlamed() throws IOException {
+    var master = start();
+    join(master, "a", "2,3", "");
+    muster.environment("GPU_EMULATOR_STRANGER", "1");
+    var crowded = join(master, "b", "0,1", "1:20");
+    master.awaitStep(3);
+    Files.createFile(muster.directory().resolve("end"));
+    assertThat(master.awaitExit()).isZero();
+    assertThat(crowded.output()).contains("discarded: another process has used one");
+    assertThat(master.events()).noneMatch(event -> event.topic().equals("gpu.slow"));
+  }
+
+  @Test
+  void givenSlowGpu_whenItsNodeJoins_thenItIsNamed_andASpareNodeTakesOver() throws IOException {
+    var master = start();
     join(master, "a", "2,3", "");
     join(master, "b", "0,1", "1:20");
 
@@ -55,7 +72,6 @@ class SlowGpuTest {
         .filteredOn(event -> event.topic().equals("gpu.slow"))
         .anyMatch(event -> event.text().matches("node b has a slow GPU: a matmul on GPU 1 .*"));
 
-    Files.createFile(muster.directory().resolve("go"));
     master.awaitStep(3);
     join(master, "c", "4,5", "");
     master.awaitProgress(

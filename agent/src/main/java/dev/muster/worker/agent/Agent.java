@@ -304,8 +304,7 @@ public final class Agent implements Core<AgentEvent> {
         var others = peers.stream().filter(p -> !p.node().equals(settings.node())).toList();
         fx.perform(new AgentAction.TryPeers(trial, others));
       }
-      case ToAgent.TimeGpus o ->
-          fx.perform(new AgentAction.TimeGpus(link.terms().job(), o.again()));
+      case ToAgent.TimeGpus _ -> fx.perform(new AgentAction.TimeGpus(link.terms().job()));
       case ToAgent.TryNode o -> fx.perform(new AgentAction.TryNode(o.trial(), o.partner()));
       case ToAgent.Knock o -> {
         pace.probesOthers();

@@ -120,7 +120,7 @@ public sealed interface AgentAction extends Effects.Action {
   record TryPeers(long trial, List<ToAgent.Peer> peers) implements AgentAction {}
 
   /** See {@link ToAgent.TimeGpus}; may be answered by GpusTimed. */
-  record TimeGpus(JobSpec job, boolean again) implements AgentAction {}
+  record TimeGpus(JobSpec job) implements AgentAction {}
 
   /** Computes, and adds numbers up with another node; answered by NodeTried. */
   record TryNode(long trial, ToAgent.Peer partner) implements AgentAction {}

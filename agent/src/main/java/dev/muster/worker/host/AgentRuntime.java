@@ -126,7 +126,8 @@ public final class AgentRuntime implements AutoCloseable {
     var flights = new FlightLog(settings.folder().flights(settings.node()));
     this.ends = new GroupEnds(pages, groups, flights, checkpoints, looks, e -> sink.accept(e));
     this.gpuTiming =
-        new GpuTiming(settings.node(), settings.shipped().python(), this::anyRankSteps);
+        new GpuTiming(
+            settings.node(), settings.shipped().python(), workers.socket(), this::anyRankSteps);
     this.repair = new FileRepair(settings, workers, checkpoints, e -> sink.accept(e));
   }
 

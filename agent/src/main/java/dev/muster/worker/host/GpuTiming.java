@@ -9,8 +9,10 @@ import dev.muster.worker.agent.AgentAction;
 import dev.muster.worker.agent.AgentEvent;
 import dev.muster.worker.process.ExternalCommand;
 import java.io.IOException;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -24,22 +26,26 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Times this node's GPUs in a process of the job's Python ({@code muster/_preflight/gpus.py}). The
- * process is killed as soon as a rank begins a step, which then needs the GPUs and their memory.
+ * check holds a lock, for which a rank waits before it starts CUDA ({@code muster_gpus.py}), and it
+ * does not begin once a rank has that lock. A program without that hook ends the check by its first
+ * step.
  */
 final class GpuTiming {
   private static final Logger LOG = LoggerFactory.getLogger(GpuTiming.class);
-  private static final long LOOK_MS = 50;
+  private static final long LOOK_MS = 100;
   private static final long LIMIT_NS = TimeUnit.MINUTES.toNanos(3);
 
   private final NodeId node;
   private final Path python;
+  private final Path lock;
   private final BooleanSupplier ranksStep;
   private final Executor thread =
       Executors.newSingleThreadExecutor(Thread.ofVirtual().name("gpu-timing").factory());
   private GpusChecked newest; // null before the first; belongs to the thread
 
-  /** Takes the folder of Muster's Python package, which may be null. */
-  GpuTiming(NodeId node, Path python, BooleanSupplier ranksStep) {
+  /** Takes the folder of Muster's Python package, which may be null, and the workers' socket. */
+  GpuTiming(NodeId node, Path python, Path socket, BooleanSupplier ranksStep) {
+    this.lock = Path.of(socket + ".gpus");
     this.node = node;
     this.python = python;
     this.ranksStep = ranksStep;
@@ -48,7 +54,7 @@ final class GpuTiming {
   /** Returns at once. A node that cannot time its GPUs does not answer. */
   void begin(AgentAction.TimeGpus order, Consumer<AgentEvent> sink) {
     thread.execute(() -> {
-      var result = order.again() || newest == null ? measure(order.job()) : Optional.of(newest);
+      var result = newest == null ? measure(order.job()) : Optional.of(newest);
       result.ifPresent(times -> {
         newest = times;
         sink.accept(new AgentEvent.GpusTimed(times));
@@ -58,45 +64,58 @@ final class GpuTiming {
 
   private Optional<GpusChecked> measure(JobSpec job) {
     var program = job.worker().command().stream().findFirst().orElse("");
-    if (python == null || !program.matches("(.*/)?python[0-9.]*") || !hasSharedGpus()) {
+    if (python == null || !program.matches("(.*/)?python[0-9.]*") || !hasGpus()) {
       return Optional.empty();
     }
-    try {
-      var output = Files.createTempFile("muster-gpus", ".txt");
-      try {
-        return run(program, job, output)
-            ? parse(node, Files.readAllLines(output))
-            : Optional.empty();
-      } finally {
-        Files.deleteIfExists(output);
+    try (var file = FileChannel.open(lock, StandardOpenOption.CREATE, StandardOpenOption.WRITE)) {
+      if (file.tryLock() == null || ranksStep.getAsBoolean() || isAnyExclusive()) {
+        LOG.info("the GPUs were not timed: a rank has them, or one admits only one process");
+        return Optional.empty();
       }
+      return measureAlone(program, job);
     } catch (IOException | InterruptedException e) {
       LOG.info("the GPUs were not timed: cause={}", e.toString());
       return Optional.empty();
     }
   }
 
-  /** In an exclusive compute mode, the check would take a GPU away from its rank. */
-  private static boolean hasSharedGpus() {
-    var tool = ExternalCommand.find("nvidia-smi");
-    try {
-      return tool.isEmpty()
-          ? Files.exists(Path.of("/dev/kfd"))
-          : !ExternalCommand.run(
-                  List.of("" + tool.get(), "--query-gpu=compute_mode", "--format=csv"))
-              .text()
-              .contains("Exclusive");
-    } catch (IOException e) {
-      return false;
+  private Optional<GpusChecked> measureAlone(String program, JobSpec job)
+      throws IOException, InterruptedException {
+    var output = Files.createTempFile("muster-gpus", ".txt");
+    try (var others = new OtherGpuUsers()) {
+      others.look(0);
+      var times =
+          run(program, job, output, others)
+              ? parse(node, Files.readAllLines(output))
+              : Optional.<GpusChecked>empty();
+      if (times.stream()
+          .flatMap(check -> check.gpus().stream())
+          .anyMatch(gpu -> others.wereOn(gpu.uuid()))) {
+        LOG.warn("the times of this node's GPUs are discarded: another process has used one");
+        return Optional.empty();
+      }
+      return times;
+    } finally {
+      Files.deleteIfExists(output);
     }
   }
 
+  private static boolean hasGpus() {
+    return ExternalCommand.find("nvidia-smi").isPresent() || Files.exists(Path.of("/dev/kfd"));
+  }
+
+  /** There, the check would take a GPU away from a program that does not wait for the lock. */
+  private static boolean isAnyExclusive() throws IOException {
+    var tool = ExternalCommand.find("nvidia-smi");
+    return tool.isPresent()
+        && ExternalCommand.run(List.of("" + tool.get(), "--query-gpu=compute_mode", "--format=csv"))
+            .text()
+            .contains("Exclusive");
+  }
+
   /** Returns whether the process has ended by itself, and without an error. */
-  private boolean run(String program, JobSpec job, Path output)
+  private boolean run(String program, JobSpec job, Path output, OtherGpuUsers others)
       throws IOException, InterruptedException {
-    if (ranksStep.getAsBoolean()) {
-      return false;
-    }
     var script = python.resolve("muster/_preflight/gpus.py").toString();
     var builder =
         new ProcessBuilder(
@@ -114,6 +133,7 @@ final class GpuTiming {
       process.getOutputStream().close();
       long beganNs = System.nanoTime();
       while (!process.waitFor(LOOK_MS, TimeUnit.MILLISECONDS)) {
+        others.look(1);
         if (ranksStep.getAsBoolean() || System.nanoTime() - beganNs > LIMIT_NS) {
           LOG.info("the GPUs were not timed: training has begun, or the check took too long");
           return false;
@@ -125,7 +145,7 @@ final class GpuTiming {
       }
       return process.exitValue() == 0;
     } finally {
-      process.destroyForcibly();
+      process.destroyForcibly().waitFor(10, TimeUnit.SECONDS); // until then it has GPU memory
     }
   }
 

@@ -14,6 +14,7 @@ import java.lang.foreign.MemorySegment;
 import java.lang.foreign.SymbolLookup;
 import java.lang.invoke.MethodHandle;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -103,6 +104,23 @@ final class Nvml implements AutoCloseable {
           .filter(n -> pids.test(list.getAtIndex(JAVA_INT, 4L * n)))
           .mapToLong(n -> Math.max(0, list.getAtIndex(JAVA_LONG, 2L * n + 1)))
           .sum();
+    }
+  }
+
+  /** Returns the UUIDs of the GPUs on which more than so many processes compute. Any thread. */
+  Set<String> withMoreProcesses(int most) {
+    try (var arena = Arena.ofConfined()) {
+      var count = arena.allocate(JAVA_INT);
+      var list = arena.allocate(JAVA_LONG, 2 * PROCESSES_MAX);
+      var found = new HashSet<String>();
+      devices.forEach((uuid, device) -> {
+        count.set(JAVA_INT, 0, PROCESSES_MAX);
+        if (succeeds("nvmlDeviceGetComputeRunningProcesses", device, count, list)
+            && count.get(JAVA_INT, 0) > most) {
+          found.add(uuid);
+        }
+      });
+      return found;
     }
   }
 

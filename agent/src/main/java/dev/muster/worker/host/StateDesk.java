@@ -1,5 +1,6 @@
 package dev.muster.worker.host;
 
+import dev.muster.os.NearDevice;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.LocalMessage;
@@ -17,6 +18,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -56,6 +58,7 @@ final class StateDesk implements AutoCloseable {
   private final Consumer<AgentEvent> sink;
   private final BatchQueue queue = new BatchQueue("agent-states");
   private final Map<WorkerId, SnapshotWriter> writers = new ConcurrentHashMap<>();
+  private final Map<WorkerId, String> gpus = new ConcurrentHashMap<>(); // their PCI addresses
   private volatile long resuming; // the newest generation whose ranks have asked for a state
   private final Recalls recalls;
 
@@ -87,9 +90,15 @@ final class StateDesk implements AutoCloseable {
       execute(this::leaveSharedMemory);
     }
     return switch (message) {
-      case FromWorker.Prepare m -> inParallel(worker, () -> prepare(worker, m));
-      case FromWorker.Reserve m -> inParallel(worker, () -> reserve(worker, m));
-      case FromWorker.Filled m -> inParallel(worker, () -> filled(worker, m));
+      case FromWorker.Prepare m -> {
+        Optional.ofNullable(m.gpuAddress()).ifPresent(address -> gpus.put(worker, address));
+        yield nearGpu(worker, () -> prepare(worker, m));
+      }
+      case FromWorker.Reserve m -> {
+        Optional.ofNullable(m.gpuAddress()).ifPresent(address -> gpus.put(worker, address));
+        yield nearGpu(worker, () -> reserve(worker, m));
+      }
+      case FromWorker.Filled m -> nearGpu(worker, () -> filled(worker, m));
 
       case FromWorker.Recall recall -> resume(worker, recall);
       case FromWorker.Persist persist -> execute(() -> persist(worker, persist));
@@ -108,6 +117,17 @@ final class StateDesk implements AutoCloseable {
   }
 
   /** After this worker's earlier requests, and concurrently with those of others. */
+  /** For work that may allocate a buffer, or reads one. */
+  private boolean nearGpu(WorkerId worker, Runnable work) {
+    return inParallel(
+        worker,
+        () -> {
+          try (var _ = NearDevice.of(gpus.get(worker))) {
+            work.run();
+          }
+        });
+  }
+
   private boolean inParallel(WorkerId worker, Runnable work) {
     queue.inBatch(SAVES, worker, work);
     return true;
@@ -299,6 +319,7 @@ final class StateDesk implements AutoCloseable {
   void ended(WorkerId worker) {
     execute(() -> {
       allocator.ended(worker);
+      gpus.remove(worker);
       var writer = writers.remove(worker);
       if (writer != null) {
         writer.close();

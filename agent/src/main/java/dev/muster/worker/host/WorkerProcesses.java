@@ -226,6 +226,10 @@ final class WorkerProcesses implements AutoCloseable {
     return "[" + (rank == null ? "-" : rank) + "/" + worker + "] ";
   }
 
+  Path socket() {
+    return socket;
+  }
+
   /** Whether new workers would find no socket. */
   boolean socketDeleted() {
     return Files.notExists(socket);

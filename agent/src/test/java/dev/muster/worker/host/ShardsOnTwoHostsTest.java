@@ -104,7 +104,8 @@ class ShardsOnTwoHostsTest {
     }
 
     FromWorker.Reserve request(long step, boolean last) {
-      return new FromWorker.Reserve(generation, step, shard, 2, 1, false, false, last, null, null);
+      return new FromWorker.Reserve(
+          generation, step, shard, 2, 1, false, false, last, null, null, null);
     }
 
     ToWorker.Reserved reserve(long step, boolean last) throws Exception {
@@ -344,7 +345,7 @@ class ShardsOnTwoHostsTest {
 
   @Test
   void givenPreparedBuffers_thenSnapshotsUseThem_andNothingIsGivenUpForThem() throws Exception {
-    var prepare = new FromWorker.Prepare(1, SHARD_BYTES + 256, 1, false, true, 0);
+    var prepare = new FromWorker.Prepare(1, SHARD_BYTES + 256, 1, false, true, 0, null);
     var prepared = first.ask(prepare, ToWorker.Prepared.class);
     assertThat(prepared.offsets()).hasSize(2);
     for (int i = 0; i < 2; i++) {

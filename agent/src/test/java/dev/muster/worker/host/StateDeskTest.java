@@ -118,7 +118,8 @@ class StateDeskTest {
       StateFiles.create(file(worker), tensor, arena);
     }
     desk.takes(
-        worker, new FromWorker.Reserve(1, step, shard, shards, 1, false, false, false, null, null));
+        worker,
+        new FromWorker.Reserve(1, step, shard, shards, 1, false, false, false, null, null, null));
     return write(worker, step, answer(ToWorker.Reserved.class), tensor.box().side(0));
   }
 
@@ -138,7 +139,8 @@ class StateDeskTest {
       StateFiles.create(file(ONE), part(0, 7), arena);
     }
     desk.takes(
-        ONE, new FromWorker.Reserve(1, step, 0, 1, 1, true, false, last, keeps, keepFreeBytes));
+        ONE,
+        new FromWorker.Reserve(1, step, 0, 1, 1, true, false, last, keeps, keepFreeBytes, null));
     return answer(ToWorker.Reserved.class);
   }
 
@@ -452,7 +454,7 @@ class StateDeskTest {
   @Test
   void givenAFileThatIsNoState_whenABufferIsAskedFor_thenTheWorkerHearsWhy() throws Exception {
     Files.writeString(file(ONE), "not a state");
-    desk.takes(ONE, new FromWorker.Reserve(1, 5, 0, 1, 1, false, false, false, null, null));
+    desk.takes(ONE, new FromWorker.Reserve(1, 5, 0, 1, 1, false, false, false, null, null, null));
     assertThat(answer(ToWorker.Reserved.class).problem()).contains("safetensors");
   }
 

@@ -16,7 +16,9 @@ public final class GpuComparison {
   private static final double SLOW_MATMUL = 1.25;
 
   private static final double SLOW_ALL_REDUCE = 3;
-  private static final long QUICK_ALL_REDUCE_NS = 20_000_000;
+
+  /** The check's 128 MiB take about 0.5 ms over NVLink, and at least 4 ms over PCIe 5. */
+  private static final long QUICK_ALL_REDUCE_NS = 2_000_000;
 
   private final Map<String, Long> matmulNs = new HashMap<>(); // by model; looked up, never walked
   private final Map<String, Long> allReduceNs = new HashMap<>(); // by model and number

@@ -11,7 +11,6 @@ import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.core.Observation;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
-import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
@@ -19,13 +18,11 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 
 /**
- * Has the nodes of a script's run time their GPUs when they join, and again after one of their
- * ranks has died. No group waits for that: an agent checks while its ranks import or it has none. A
- * node is called slow only after a second check, since the first may have met a starting rank.
+ * Has the nodes of a script's run time their GPUs when they join, and compares the times. No group
+ * waits for that here: each agent keeps its ranks off the GPUs until its check has ended.
  */
 final class GpuChecks {
-  private static final long GATHER_NS = 1_000_000_000L;
-  private static final long PROVEN_NS = 600_000_000_000L; // a death does not check it again
+  private static final long GATHER_NS = 200_000_000L; // a rank imports for longer
 
   private final JobView job;
   private final Fleet fleet;
@@ -33,9 +30,6 @@ final class GpuChecks {
   private final FaultyNodes faults;
   private final Set<NodeId> due = new TreeSet<>();
   private final Map<NodeId, ToMaster.GpusChecked> checks = new TreeMap<>();
-  private final Map<NodeId, Long> checkedNs = new HashMap<>();
-  private final Set<NodeId> suspected = new HashSet<>(); // until their second check
-  private final Set<NodeId> confirmable = new HashSet<>(); // that second check has come
   private final Set<NodeId> named = new HashSet<>();
   private boolean isArmed;
   private boolean hasReported;
@@ -51,28 +45,15 @@ final class GpuChecks {
   void registered(NodeId node, Effects<JobEvent> fx) {
     if (job.config().triesNodes() && job.spec().worker().script()) {
       checks.remove(node);
-      suspected.remove(node);
-      confirmable.remove(node);
       named.remove(node);
       due.add(node);
       arm(fx);
     }
   }
 
-  void died(NodeId node, Effects<JobEvent> fx) {
-    if (checks.containsKey(node) && fx.nowNs() - checkedNs.get(node) >= PROVEN_NS) {
-      checkedNs.put(node, fx.nowNs());
-      orders.send(node, new ToAgent.TimeGpus(true), fx);
-    }
-  }
-
   void checked(ToMaster.GpusChecked check, Effects<JobEvent> fx) {
     if (!check.gpus().isEmpty()) {
       checks.put(check.node(), check);
-      checkedNs.put(check.node(), fx.nowNs());
-      if (suspected.remove(check.node())) {
-        confirmable.add(check.node());
-      }
       arm(fx);
     }
   }
@@ -91,22 +72,15 @@ final class GpuChecks {
       return;
     }
     due.removeIf(node -> !fleet.node(node).usable());
-    due.forEach(node -> orders.send(node, new ToAgent.TimeGpus(false), fx));
+    due.forEach(node -> orders.send(node, new ToAgent.TimeGpus(), fx));
     due.clear();
     var comparison = new GpuComparison(checks.values());
     checks.forEach((node, check) -> {
-      var verdict = comparison.verdictOn(check);
-      boolean isSecond = confirmable.remove(node);
-      if (verdict.isEmpty() || named.contains(node) || !fleet.node(node).usable()) {
-        return;
-      }
-      if (isSecond) {
-        name(fleet.node(node), verdict.get(), fx);
-      } else if (suspected.add(node)) {
-        orders.send(node, new ToAgent.TimeGpus(true), fx);
+      if (!named.contains(node) && fleet.node(node).usable()) {
+        comparison.verdictOn(check).ifPresent(verdict -> name(fleet.node(node), verdict, fx));
       }
     });
-    if (!hasReported && checks.size() >= fleet.usableNodes() && suspected.isEmpty()) {
+    if (!hasReported && checks.size() >= fleet.usableNodes()) {
       hasReported = true;
       fx.note("gpus.checked", "the GPUs of %d nodes were timed".formatted(checks.size()));
     }

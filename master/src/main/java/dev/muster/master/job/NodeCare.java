@@ -34,12 +34,6 @@ record NodeCare(GpuChecks gpus, FaultyNodes faults, NodeReplacement replacement)
         gpus.registered(register.node(), fx);
         changed(fx);
       }
-      case ToMaster.WorkerExited exited when !exited.exit().success() -> {
-        if (!exited.exit().terminated()) {
-          gpus.died(exited.worker().node(), fx);
-        }
-        changed(fx);
-      }
       default -> changed(fx);
     }
   }

@@ -11,11 +11,11 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 class GpuComparisonTest {
-  private static GpusChecked node(String model, long allReduceMs, double... ms) {
+  private static GpusChecked node(String model, double allReduceMs, double... ms) {
     var gpus =
         IntStream.range(0, ms.length)
             .mapToObj(at -> new GpuTime(at, "", model, (long) Math.abs(ms[at] * 1e6), ms[at] > 0));
-    return new GpusChecked(new NodeId("n"), gpus.toList(), allReduceMs * 1_000_000);
+    return new GpusChecked(new NodeId("n"), gpus.toList(), (long) (allReduceMs * 1e6));
   }
 
   private static List<String> verdicts(GpusChecked... checks) {
@@ -33,6 +33,15 @@ class GpuComparisonTest {
   @Test
   void givenTwoModels_thenEachIsComparedWithItsOwn() {
     assertThat(verdicts(node("H100", 1, 2, 2), node("A100", 90, 5, 5))).containsOnly("");
+  }
+
+  @Test
+  void givenNodeThatFallsBackToPcie_thenItIsNamed() {
+    assertThat(verdicts(node("H100", 0.5, 2, 2), node("H100", 0.7, 2, 2), node("H100", 4, 2, 2)))
+        .containsExactly(
+            "",
+            "",
+            "has slow links: an all-reduce between its GPUs takes 4.00 ms, and 0.50 ms elsewhere");
   }
 
   @Test

@@ -165,7 +165,8 @@ public sealed interface FromWorker extends LocalMessage {
       int savers,
       boolean hasReplicas,
       boolean onGpu,
-      long keepFreeBytes)
+      long keepFreeBytes,
+      @Nullable String gpuAddress)
       implements FromWorker {}
 
   /**
@@ -179,6 +180,7 @@ public sealed interface FromWorker extends LocalMessage {
    *     overwritten only if it has the only buffer; null: any may be
    * @param keepFreeBytes of the host's memory, for each saver; a recovery loads per-rank state
    *     there
+   * @param gpuAddress the PCI address of the GPU that copies into the buffer; null: none or unknown
    */
   record Reserve(
       long generation,
@@ -190,7 +192,8 @@ public sealed interface FromWorker extends LocalMessage {
       boolean onGpu,
       boolean last,
       @Nullable List<Long> keeps,
-      @Nullable Long keepFreeBytes)
+      @Nullable Long keepFreeBytes,
+      @Nullable String gpuAddress)
       implements FromWorker {}
 
   /** The snapshots of this rank are its framework's files; see {@code ToMaster.SavesFiles}. */

@@ -344,12 +344,8 @@ public sealed interface ToAgent extends Message {
    */
   record TryNode(long trial, Peer partner) implements ToAgent {}
 
-  /**
-   * Time the node's GPUs, unless ranks train on them. A node without GPUs does not answer.
-   *
-   * @param again an earlier result will not do
-   */
-  record TimeGpus(boolean again) implements ToAgent {}
+  /** Time the node's GPUs, once. A node whose GPUs are absent or in use does not answer. */
+  record TimeGpus() implements ToAgent {}
 
   /**
    * Before the {@link Form} of {@code generation} is passed on: fetch these snapshots, which its
