@@ -4,6 +4,7 @@ import dev.muster.cli.check.CheckTable;
 import dev.muster.cli.check.Finding;
 import dev.muster.cli.check.NodeCheck;
 import dev.muster.cli.check.PlannedJob;
+import dev.muster.cli.check.SelfTestPlan;
 import dev.muster.worker.link.OwnAddress;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -24,7 +25,8 @@ import picocli.CommandLine.Spec;
     description = {
       "Check that a job can run on this node, without starting it.",
       "Takes the flags and the command of muster run. With GPUs, it ends with a trial: a small run"
-          + " in which a rank is killed. With --rehearse, it runs your script instead."
+          + " in which a rank is killed. With --rehearse, it runs your script instead. With --self-test, it tries"
+          + " snapshots and each recovery level on all nodes of an allocation."
     },
     footer = {
       "",
@@ -33,7 +35,8 @@ import picocli.CommandLine.Spec;
       "Examples:",
       "  muster check",
       "  muster check --name llama --checkpoints /shared/llama --nnodes 4 --elastic train.py",
-      "  muster check --rehearse --nproc-per-node 2 train.py --lr 0.1"
+      "  muster check --rehearse --nproc-per-node 2 train.py --lr 0.1",
+      "  srun --nodes 2 --ntasks-per-node 1 --gres gpu:8 muster check --self-test --checkpoints DIR"
     })
 final class CheckCommand implements Callable<Integer> {
   /** The other flags of a run concern its name, its storage, its other nodes or its console. */
@@ -83,6 +86,17 @@ final class CheckCommand implements Callable<Integer> {
   private boolean rehearse;
 
   @Option(
+      names = "--self-test",
+      arity = "0..1",
+      fallbackValue = "",
+      paramLabel = "PARTS",
+      description =
+          "On each node: try the GPUs, the network and --checkpoints, and kill a rank at each"
+              + " recovery level. PARTS, after =, are some of probes, in-place, rollback,"
+              + " from-memory and own-checkpoint.")
+  private String selfTest;
+
+  @Option(
       names = "--report",
       paramLabel = "FILE",
       description = "Where to write the report. Default with GPUs: muster-check-HOST.txt.")
@@ -96,6 +110,9 @@ final class CheckCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException, InterruptedException {
+    if (selfTest != null) {
+      return testItself(SelfTestLine.plan(selfTest, RunLine.of(runWords()), System.getenv()));
+    }
     var check = new NodeCheck(job(), finding -> print(CheckTable.line(finding)));
     if (rehearse) {
       check.rehearse(rehearsedLine());
@@ -107,9 +124,31 @@ final class CheckCommand implements Callable<Integer> {
       check.trial();
     }
     if (report != null || tries || check.hasGpus()) {
-      write(check, report != null ? report : Path.of("muster-check-" + OwnAddress.name() + ".txt"));
+      write(check);
     }
     print("\n" + check.summary());
+    return check.isReady() ? ExitCodes.SUCCESS : ExitCodes.FAILED;
+  }
+
+  /** The nodes share a terminal, so the others print only what differs from a passed test. */
+  private int testItself(SelfTestPlan plan) throws InterruptedException {
+    var label = plan.isFirstNode() ? "" : OwnAddress.name() + ": ";
+    var check =
+        new NodeCheck(
+            Optional.empty(),
+            finding -> {
+              boolean isNews =
+                  finding.verdict() != Finding.Verdict.OK || finding.subject().equals("copies");
+              if (plan.isFirstNode() || isNews) {
+                print(label + CheckTable.line(finding));
+              }
+            });
+    check.inspect();
+    if (check.isReady()) {
+      check.selfTest(plan);
+    }
+    write(check);
+    print((plan.isFirstNode() ? "\n" : label) + check.summary());
     return check.isReady() ? ExitCodes.SUCCESS : ExitCodes.FAILED;
   }
 
@@ -134,7 +173,8 @@ final class CheckCommand implements Callable<Integer> {
     return line.only(REHEARSED).words();
   }
 
-  private void write(NodeCheck check, Path file) {
+  private void write(NodeCheck check) {
+    var file = report != null ? report : Path.of("muster-check-" + OwnAddress.name() + ".txt");
     try {
       check.report(file);
       check.add(new Finding("report", Finding.Verdict.OK, file.toAbsolutePath().toString()));

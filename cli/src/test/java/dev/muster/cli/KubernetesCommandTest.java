@@ -63,6 +63,26 @@ class KubernetesCommandTest {
   }
 
   @Test
+  void givenRequestsForPods_whenPrinted_thenOnlyJobInQueueOfKueueIsElastic() {
+    var queue = "--label=kueue.x-k8s.io/queue-name=q ";
+    var elastic = "kueue.x-k8s.io/elastic-job: \"true\"";
+    assertThat(printed(0, LINE + queue + "--replace-nodes=1 train.py"))
+        .contains(elastic, "- workloads", "safe-to-evict: \"true\"");
+    assertThat(printed(0, LINE + "--replace-nodes=1 train.py")).doesNotContain("kueue");
+    assertThat(printed(0, LINE + queue + "train.py")).doesNotContain(elastic);
+    var topology = "--annotation=kueue.x-k8s.io/podset-required-topology=rack ";
+    printed(ExitCodes.USAGE, LINE + queue + topology + "--replace-nodes=1 train.py");
+    assertThat(errors.toString()).contains("Kueue does not resize");
+  }
+
+  @Test
+  void givenSelfTest_whenPrinted_thenThePodsCheckAndHaveNoProbes() {
+    assertThat(printed(0, LINE + "--self-test --nnodes=2"))
+        .containsPattern("- check\\s+- --self-test")
+        .doesNotContain("Probe");
+  }
+
+  @Test
   void givenGpusAndGracePeriod_whenPrinted_thenMusterKnowsOfBoth() {
     assertThat(printed(0, LINE + "--gpus=8 --nnodes=2:4 --grace-period=60 train.py --gpus=1"))
         .contains("parallelism: 4", "completions: 4", "terminationGracePeriodSeconds: 60")

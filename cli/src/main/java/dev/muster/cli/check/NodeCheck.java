@@ -108,6 +108,15 @@ public final class NodeCheck {
     }
   }
 
+  /** Takes part in the runs of a self-test. */
+  public void selfTest(SelfTestPlan plan) throws InterruptedException {
+    try {
+      trialOutput = new SelfTest(plan, python, gpus.size(), this::add).run();
+    } catch (IOException e) {
+      add(Finding.fail("self-test", "cannot run: " + e + "; make /tmp writable"));
+    }
+  }
+
   /**
    * Kills and resumes the job's own script, and compares the steps that it redoes.
    *

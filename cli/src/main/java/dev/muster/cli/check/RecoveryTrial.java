@@ -33,13 +33,11 @@ record RecoveryTrial(Finding finding, String output) {
   }
 
   /** Returns what the trial leaves open for a job on several nodes, and how to try that. */
-  static Finding acrossNodes() throws IOException {
+  static Finding acrossNodes() {
     return Finding.warn(
         "network",
-        ("the trial has aborted no connection between nodes; to try that, start on two of them:"
-                + " muster run --name trial --checkpoints SHARED --nnodes 2 --elastic"
-                + " --fail rank=1@step=%d %s")
-            .formatted(KILLED_AT, source()));
+        "the trial has aborted no connection between nodes; to try that, start on each of them:"
+            + " muster check --self-test --checkpoints SHARED");
   }
 
   private static Path source() throws IOException {

@@ -58,6 +58,11 @@ public final class KubernetesFlags {
       description = "Serve metrics to the cluster without a password, and print a PodMonitor.")
   private boolean podMonitor;
 
+  @Option(
+      names = "--self-test",
+      description = "Start muster check --self-test in the pods, instead of a run.")
+  private boolean selfTest;
+
   @Mixin private PodFlags pod = new PodFlags();
 
   /** Returns how many pods were asked for. */
@@ -97,7 +102,11 @@ public final class KubernetesFlags {
       Function<String, Token> tokens) {
     pod.check();
     pod.requireShared(checkpoints);
-    var arguments = new ArrayList<>(List.of("run", "--health-port=" + PodTemplate.PORT));
+    var arguments =
+        new ArrayList<>(
+            selfTest
+                ? List.of("check", "--self-test", "--report=/dev/stdout")
+                : List.of("run", "--health-port=" + PodTemplate.PORT));
     if (podMonitor) {
       arguments.add("--public-metrics");
     }

@@ -183,7 +183,11 @@ record PodTemplate(
     return map("requests", requests, "limits", limits);
   }
 
-  private static Map<String, Object> probe(String path, int periodSeconds, int failures) {
+  /** Returns null for a self-test, which serves no health. */
+  private Map<String, Object> probe(String path, int periodSeconds, int failures) {
+    if (!arguments.getFirst().equals("run")) {
+      return null;
+    }
     return map(
         "httpGet", map("path", path, "port", PORT_NAME),
         "periodSeconds", periodSeconds,

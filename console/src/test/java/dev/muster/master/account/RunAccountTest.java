@@ -232,7 +232,8 @@ class RunAccountTest {
             new Event(0, "generation.formed", "", group),
             new Event(0, "job.detail", "", Map.of("doing", "training")),
             new Sample(0, RunState.RUNNING, 1, 0, 0, 1, 1, List.of(node + "/1"), 0, 0, false),
-            new Sample(100_000, RunState.RUNNING, 1, 100, 100_000, 1, 1, List.of(), 0.1, 0, false)));
+            new Sample(
+                100_000, RunState.RUNNING, 1, 100, 100_000, 1, 1, List.of(), 0.1, 0, false)));
   }
 
   @Test
@@ -265,7 +266,8 @@ class RunAccountTest {
   void givenANewMaster_thenItsOverheadAppliesOnlyToItsOwnTime() {
     var run = withSpareOn("n0");
     run.event(new Event(100_000, "master.resumed", "", Map.of()));
-    run.sample(new Sample(110_000, RunState.RUNNING, 1, 110, 110_000, 1, 1, List.of(), 0.5, 0, false));
+    run.sample(
+        new Sample(110_000, RunState.RUNNING, 1, 110, 110_000, 1, 1, List.of(), 0.5, 0, false));
 
     assertThat(run.account().of(TimeClass.OVERHEAD)).isEqualTo(15_000 * MS);
   }
