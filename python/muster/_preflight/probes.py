@@ -8,7 +8,6 @@ from __future__ import annotations
 import json
 import mmap
 import os
-import sys
 import tempfile
 import time
 from collections.abc import Callable
@@ -120,7 +119,7 @@ def graphs() -> tuple[float, str]:
     return 0, "a graph that is captured while buffers are being pinned replays correctly"
 
 
-def main(folder: str) -> None:
+def main() -> None:
     if GPU:
         torch.cuda.set_device(GPU)
     dist.init_process_group("nccl" if GPU else "gloo", timeout=TIMEOUT)
@@ -131,11 +130,11 @@ def main(folder: str) -> None:
         except (ProbeError, RuntimeError, OSError) as error:
             rate, detail, verdict = 0, f"rank {RANK}: {str(error).splitlines()[0]}", "FAIL"
         finding = {"subject": probe.__name__.replace("all_", "all-").replace("_", " "), "verdict": verdict, "detail": detail}
-        with open(Path(folder, f"probes-{RANK}.jsonl"), "a") as file:
+        with open(f"probes-{RANK}.jsonl", "a") as file:
             print(json.dumps({"finding": finding, "rate": rate}), file=file)
     dist.barrier()
     dist.destroy_process_group()
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main()

@@ -3,6 +3,7 @@ package dev.muster.cli;
 import dev.muster.cli.check.SelfTestPlan;
 import dev.muster.cli.check.SelfTestPlan.Part;
 import dev.muster.cli.scheduler.Allocation;
+import dev.muster.state.storage.Storages;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -10,7 +11,7 @@ import java.util.Optional;
 
 /** Reads the line of {@code muster check --self-test}, and what a scheduler says in its place. */
 final class SelfTestLine {
-  private static final List<String> PASSED = List.of("--node-rank", "--listen", "--config", "-D");
+  private static final List<String> PASSED = List.of("--node-rank", "--listen", "-D");
 
   private SelfTestLine() {}
 
@@ -42,7 +43,7 @@ final class SelfTestLine {
             + environment.getOrDefault("SLURM_RESTART_COUNT", "");
     return new SelfTestPlan(
         "self-test-%08x".formatted(launch.hashCode()),
-        place,
+        Storages.absolute(place),
         nodes,
         nodeRank.orElse(0) == 0,
         count(line, "--nproc-per-node").orElse(0),

@@ -72,7 +72,7 @@ class LoginNodeTest {
     hosts.powerOff(lost);
     nodes.get(NODES.indexOf(left.getFirst())).await(() -> leader(left, 2).isPresent());
     assertThat(shell.start("d", VIEW, "7777", token).ends(0)).contains("\"role\":\"ACTIVE\"");
-    assertThat(shell.run("d", "muster status")).contains("run llama  RUNNING", "workers 2/3");
+    assertThat(shell.run("d", "muster status")).contains("run llama  TRAINING", "workers 2/3");
     assertThat(shell.run("d", "muster top --once llama")).contains("llama", "TRAINING");
     assertThat(shell.run("d", "muster list")).containsPattern("llama .* running").hasLineCount(2);
     var elsewhere = "cd home; muster %s --checkpoints ../saved";

@@ -63,6 +63,6 @@ class SelfTestOnHostsTest {
     var saved = Files.createDirectory(shared.resolve("saved"));
     up = hosts.up(List.of(), List.of());
     up.sh("b", "bindfs %1$s %1$s >/dev/null 2>&1".formatted(saved));
-    assertThat(check("=probes")).containsPattern("b: warn +direct I/O +not available in saved");
+    assertThat(check("=probes")).containsPattern("b: warn +direct I/O +not available in /");
   }
 }

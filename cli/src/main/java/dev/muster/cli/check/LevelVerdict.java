@@ -7,9 +7,9 @@ import java.util.stream.IntStream;
 
 /** Judges a kill at one recovery level by the steps that this node's ranks have logged. Pure. */
 final class LevelVerdict {
-  private static final int KILLED_RANK = 1; // as in levels.py
+  private static final int KILLED_RANK = 1; // as in kills.py
 
-  /** One line of {@code levels.py}. */
+  /** One line of {@code kills.py}. */
   record Step(long number, long epochMillis, long pid) {
     static Step of(String line) {
       var words = line.split(" ");

@@ -46,7 +46,10 @@ record ScratchRun(Path root) implements AutoCloseable {
     var environment = builder.environment();
     environment.putAll(python.environment());
     environment.keySet().removeIf(name -> name.startsWith("PET_"));
-    environment.put("PYTHON_EXEC", python.interpreter());
+    var interpreter = python.interpreter(); // the run may have another working folder
+    environment.put(
+        "PYTHON_EXEC",
+        interpreter.contains("/") ? "" + Path.of(interpreter).toAbsolutePath() : interpreter);
     environment.put("XDG_STATE_HOME", root.toString());
     return builder;
   }

@@ -65,7 +65,8 @@ final class SelfTest {
   /** Returns false if no rank got as far as the script, as will happen in each further run. */
   private boolean tried(Part part) throws IOException, InterruptedException {
     try (var scratch = ScratchRun.create()) {
-      var ran = Invocation.of(scratch.onNodes(words(part, scratch.root()), python), LIMIT);
+      var command = scratch.onNodes(words(part, scratch.root()), python);
+      var ran = Invocation.of(command.directory(scratch.root().toFile()), LIMIT);
       output.append("### %s%n%s%n".formatted(part.word(), ran.output()));
       if (part == Part.PROBES) {
         probed(scratch).forEach(found);
@@ -85,8 +86,9 @@ final class SelfTest {
     }
   }
 
+  /** The script's line is the same on all nodes, so it names no folder. */
   private List<String> words(Part part, Path scratch) throws IOException {
-    var name = part == Part.PROBES ? "probes.py" : "levels.py";
+    var name = part == Part.PROBES ? "probes.py" : "kills.py";
     var source = JobPython.client().resolve("muster/_preflight").resolve(name);
     var words = new ArrayList<>(plan.flags());
     words.add("--name=" + plan.name() + "-" + part.word());
@@ -94,8 +96,8 @@ final class SelfTest {
     words.addAll(List.of("--nproc-per-node=" + ranks, "--elastic=" + part.isElastic()));
     words.add("--node-trials=" + (part == Part.PROBES));
     words.addAll(List.of("-Dmuster.checkpoint.memory-every=2", "-Dmuster.checkpoint.copy=1s"));
-    words.addAll(
-        List.of("" + Files.copy(source, scratch.resolve(name)), "" + scratch, part.word()));
+    Files.copy(source, scratch.resolve(name));
+    words.addAll(List.of(name, part.word()));
     return words;
   }
 
@@ -103,7 +105,7 @@ final class SelfTest {
     var cause =
         ran.output()
             .lines()
-            .filter(line -> line.matches("(failed|muster): .*"))
+            .filter(line -> line.matches("(failed|muster: |waiting for ).*"))
             .reduce((_, later) -> later)
             .orElse(ran.lastLine());
     return Finding.fail(

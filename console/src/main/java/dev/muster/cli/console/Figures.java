@@ -13,7 +13,7 @@ public final class Figures {
   }
 
   public static String loss(double value) {
-    return Double.isFinite(value) ? format("%.4f", value) : "-";
+    return Double.isFinite(value) ? Words.loss(value) : "-";
   }
 
   public static String ms(double value) {

@@ -17,13 +17,7 @@ import java.util.TreeMap;
 public record Account(BigInteger allocated, Map<TimeClass, BigInteger> gpuNs) {
   private static final BigDecimal NS_PER_HOUR = new BigDecimal("3.6e12");
   private static final List<TimeClass> UNGROUPED =
-      List.of(
-          TimeClass.START,
-          TimeClass.IDLE,
-          TimeClass.WAIT,
-          TimeClass.DOWN,
-          TimeClass.PAUSED,
-          TimeClass.OVER);
+      List.of(TimeClass.START, TimeClass.WAIT, TimeClass.DOWN, TimeClass.PAUSED, TimeClass.OVER);
 
   public Account {
     gpuNs = new TreeMap<>(gpuNs);
@@ -47,14 +41,17 @@ public record Account(BigInteger allocated, Map<TimeClass, BigInteger> gpuNs) {
 
   /**
    * Returns the account without this much time of slots that were in no group. Their classes are
-   * not known one by one, so the time is taken from the spares, and the rest evenly.
+   * not known one by one, so the time is taken from the spares, then from the empty slots, and the
+   * rest evenly.
    */
   Account withoutUngrouped(BigInteger ns) {
     var classes = new TreeMap<>(gpuNs);
     var ofSpares = ns.min(of(TimeClass.SPARE));
     classes.put(TimeClass.SPARE, of(TimeClass.SPARE).subtract(ofSpares));
+    var ofIdle = ns.subtract(ofSpares).min(of(TimeClass.IDLE));
+    classes.put(TimeClass.IDLE, of(TimeClass.IDLE).subtract(ofIdle));
     var others = UNGROUPED.stream().map(this::of).reduce(BigInteger.ZERO, BigInteger::add);
-    var rest = ns.subtract(ofSpares).min(others);
+    var rest = ns.subtract(ofSpares).subtract(ofIdle).min(others);
     if (rest.signum() > 0) {
       for (var some : UNGROUPED) {
         classes.put(some, of(some).subtract(of(some).multiply(rest).divide(others)));

@@ -170,11 +170,11 @@ public final class RunPage {
     var first = view.curve().getFirst();
     var last = view.curve().getLast();
     heading(
-        String.format(Locale.ROOT, "Loss %.4f at step %,d", last.loss(), last.step()),
+        String.format(Locale.ROOT, "Loss %s at step %,d", Words.loss(last.loss()), last.step()),
         String.format(
             Locale.ROOT,
-            "It was %.4f at step %,d. The plot has only finite values.",
-            first.loss(),
+            "It was %s at step %,d. The plot has only finite values.",
+            Words.loss(first.loss()),
             first.step()),
         page);
     page.raw(LossPlot.svg(view.curve()));

@@ -37,7 +37,7 @@ public final class StandingText {
     if (Double.isNaN(now.loss())) {
       return "unknown";
     }
-    var value = String.format(Locale.ROOT, "%.4f", now.loss());
+    var value = Words.loss(now.loss());
     return isStale(now) ? "%s (%s ago)".formatted(value, seconds(now.stepAgeSeconds())) : value;
   }
 

@@ -12,6 +12,12 @@ public final class Words {
 
   private Words() {}
 
+  /** Returns a loss with four decimals, or with an exponent if those would hide it. */
+  public static String loss(double value) {
+    boolean isTiny = value != 0 && Math.abs(value) < 0.001;
+    return String.format(Locale.ROOT, isTiny ? "%.2e" : "%.4f", value);
+  }
+
   /** {@code 412 ms}, {@code 3.25 s}, {@code 4.2 min}, {@code 7.5 h}, {@code 54 d}. */
   public static String duration(double ns) {
     if (!Double.isFinite(ns)) {

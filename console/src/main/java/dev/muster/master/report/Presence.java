@@ -100,7 +100,7 @@ final class Presence {
     }
     double ageSeconds =
         steppedEpochMillis == 0 ? Double.NaN : (nowMillis - steppedEpochMillis) / 1e3;
-    double stepSeconds = pace.quantile(0.5);
+    double stepSeconds = pace.usual();
     var now = conditionOf(report, ageSeconds > overdueSeconds(stepSeconds));
     if (now != condition || sinceEpochMillis == 0) {
       condition = now;

@@ -263,6 +263,20 @@ class RunAccountTest {
   }
 
   @Test
+  void givenMoreSlotsThanRanks_thenTheTimeOfTheStartStaysWhole() {
+    var run = new RunAccount();
+    var group = Map.<String, Object>of("generation", 1, "startStep", 0, "members", List.of("n0/0"));
+    run.event(new Event(0, "node.registered", "", Map.of("node", "n0", "slots", 3)));
+    run.event(new Event(0, "worker.launched", "", Map.of("node", "n0", "worker", "n0/0")));
+    run.event(new Event(10_000, "generation.formed", "", group));
+    run.event(new Event(10_000, "job.detail", "", Map.of("doing", "training")));
+    run.until(100_000);
+
+    assertThat(run.ofGpus().of(TimeClass.START)).isEqualTo(10_000 * MS);
+    assertThat(run.ofGpus().of(TimeClass.IDLE)).isZero();
+  }
+
+  @Test
   void givenANewMaster_thenItsOverheadAppliesOnlyToItsOwnTime() {
     var run = withSpareOn("n0");
     run.event(new Event(100_000, "master.resumed", "", Map.of()));

@@ -141,6 +141,15 @@ class RunRecordTest {
   }
 
   @Test
+  void givenStepsBetweenTwoHeartbeats_thenTheSpeedIsTheirMean() {
+    for (int beat = 0; beat < 64; beat++) {
+      step++;
+      report(RunState.RUNNING, beat % 4 == 0 ? 1000 : 500);
+    }
+    assertThat(shown.standing().stepSeconds()).isCloseTo(0.625, within(0.01));
+  }
+
+  @Test
   void givenKillOfAllProcesses_whenResumed_thenTheRedoneStepsAreUnknown() throws Exception {
     startOn("n1");
     trainFrom(10, 30);

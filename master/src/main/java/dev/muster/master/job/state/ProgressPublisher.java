@@ -24,6 +24,7 @@ public final class ProgressPublisher {
   private final SavePacing saves;
   private final transient BooleanSupplier canSave;
   private transient long publishedStep;
+  private transient long snapshotStep;
   private transient long stepLagMillis;
 
   /** Creates the publisher for one job. */
@@ -59,7 +60,16 @@ public final class ProgressPublisher {
       publishedStep = job.committedStep();
       stepLagMillis = figures.heardAgoNs(publishedStep, fx.nowNs()) / 1_000_000;
     }
+    followSnapshots();
     fx.perform(new JobAction.Publish(outcome, () -> progress(outcome)));
+  }
+
+  /** A longer interval has no multiple yet, but the snapshots of the shorter one stay. */
+  private void followSnapshots() {
+    long step = job.committedStep();
+    long due = saves.every() > 0 ? step / saves.common() * saves.common() : 0;
+    due = job.paused() && job.phase() == Phase.GATHERING ? step : due; // the halt has taken one
+    snapshotStep = Math.max(due, snapshotStep <= step ? snapshotStep : 0);
   }
 
   /** Returns Muster's own cost so far; null if no rank has reported any. */
@@ -99,14 +109,13 @@ public final class ProgressPublisher {
 
   private Outlook outlook() {
     boolean hasSnapshots = saves.every() > 0 && (!job.restartsAsWhole() || job.files().durable());
-    long due = hasSnapshots ? job.committedStep() / saves.common() * saves.common() : 0;
     return new Outlook(
         job.paused(),
         recoveries.followsFailure(),
         job.phase() == Phase.TRAINING && job.keepsStateAtHalt(),
         canSave.getAsBoolean(),
         !job.restartsAsWhole() && job.group().worldSize() > 1 && !saves.lacksReplicas(),
-        hasSnapshots ? Math.max(job.startStep(), due) : Outlook.NO_SNAPSHOTS,
+        hasSnapshots ? Math.max(job.startStep(), snapshotStep) : Outlook.NO_SNAPSHOTS,
         stepLagMillis);
   }
 

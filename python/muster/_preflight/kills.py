@@ -1,4 +1,4 @@
-"""The script in which `muster check --self-test` kills rank 1 at each recovery level: `levels.py FOLDER LEVEL`.
+"""The script in which `muster check --self-test` kills rank 1 at each recovery level: `kills.py LEVEL`.
 
 It fails unless each rank ends with the weights of an undisturbed training. Each rank logs its steps to `steps-RANK.log`, with the
 time and its process, so that each node can judge its own ranks.
@@ -21,7 +21,7 @@ import muster
 from muster import resumable
 from muster._preflight import trial
 
-FOLDER, LEVEL = Path(sys.argv[1]), sys.argv[2]
+FOLDER, LEVEL = Path.cwd(), sys.argv[1]
 KILLED_AT, SAVED_EVERY = 13, 5
 
 
