@@ -17,6 +17,12 @@ def begin() -> None:
 
 
 def begin_apart() -> None:
-    """For a rank that has the agent's socket open anyway: the stacks go to a file in memory instead of the rank's log."""
-    if _signal.getsignal(SIGNAL) == _signal.SIG_DFL and hasattr(os, "memfd_create"):
-        faulthandler.register(SIGNAL, file=os.memfd_create("muster-stack"), all_threads=True)
+    """For a rank that has the agent's socket open anyway: the stacks go to a deleted file beside it instead of the rank's log."""
+    try:
+        path = os.path.join(os.path.dirname(os.environ["MUSTER_SOCKET"]), f"muster-stack-{os.getpid()}")
+        file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        os.unlink(path)
+    except (KeyError, OSError):
+        file = STDERR
+    if _signal.getsignal(SIGNAL) == _signal.SIG_DFL:
+        faulthandler.register(SIGNAL, file=file, all_threads=True)

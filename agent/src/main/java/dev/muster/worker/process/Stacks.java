@@ -22,7 +22,7 @@ public final class Stacks {
   /** The same number as in {@code muster_stack.py}; it kills a process that has no handler. */
   static final int SIGNAL = 40;
 
-  private static final String OWN_FILE = "/memfd:muster-stack";
+  private static final String OWN_FILE = ".*/muster-stack-\\d+ \\(deleted\\)";
   private static final int BYTES_MAX = 1 << 18;
   private static final int PROCESSES_MAX = 8;
   private static final long PATIENCE_MS = 2000;
@@ -108,7 +108,7 @@ public final class Stacks {
 
   private static boolean isOwnFile(Path descriptor) {
     try {
-      return Files.readSymbolicLink(descriptor).toString().startsWith(OWN_FILE);
+      return Files.readSymbolicLink(descriptor).toString().matches(OWN_FILE);
     } catch (IOException closed) {
       return false;
     }
