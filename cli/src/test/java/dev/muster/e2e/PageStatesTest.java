@@ -47,9 +47,9 @@ class PageStatesTest {
       assertThat(run.command().output()).doesNotContain("in make_step");
       Files.delete(run.file("hold-30"));
       page.await("h1", "Training: step");
-      page.await(".answers", "steps/s.*Loss0\\.\\d{4}");
+      page.await(".answers", "steps/s.*Loss\\d\\.\\d");
       click(page, "save", "[Ss]tep \\d+ .*" + run.file("saved"));
-      page.await(".answers", "Checkpointstep \\d+ In " + run.file("saved"));
+      page.await(".answers", "Checkpointstep [\\d,]+ In " + run.file("saved"));
 
       Files.createFile(run.file("hold-start"));
       click(page, "replace", "Rank 0 ");

@@ -53,7 +53,7 @@ class SlowGpuTest {
     var master = start();
     join(master, "a", "2,3", "");
     muster.environment("GPU_EMULATOR_STRANGER", "1");
-    var crowded = join(master, "b", "0,1", "1:20");
+    final var crowded = join(master, "b", "0,1", "1:20");
     master.awaitStep(3);
     Files.createFile(muster.directory().resolve("end"));
     assertThat(master.awaitExit()).isZero();

@@ -116,7 +116,6 @@ final class StateDesk implements AutoCloseable {
     };
   }
 
-  /** After this worker's earlier requests, and concurrently with those of others. */
   /** For work that may allocate a buffer, or reads one. */
   private boolean nearGpu(WorkerId worker, Runnable work) {
     return inParallel(
@@ -128,6 +127,7 @@ final class StateDesk implements AutoCloseable {
         });
   }
 
+  /** After this worker's earlier requests, and concurrently with those of others. */
   private boolean inParallel(WorkerId worker, Runnable work) {
     queue.inBatch(SAVES, worker, work);
     return true;

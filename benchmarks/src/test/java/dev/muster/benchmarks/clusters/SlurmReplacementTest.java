@@ -43,7 +43,8 @@ class SlurmReplacementTest extends ReplacementScenario {
     slurm.type(
         "muster slurm --nodes 2 --nnodes 1:2 --time 30 --replace-nodes 1 --spares 0"
             + " --no-node-trials --sbatch array=1-2%1 --elastic replaced.py"
-            + " | sed 's/^mkdir -p \"$exits\"/((SLURM_ARRAY_TASK_ID == 2)) || exit 0; &/' | sbatch");
+            + " | sed 's/^mkdir -p \"$exits\"/((SLURM_ARRAY_TASK_ID == 2)) || exit 0; &/'"
+            + " | sbatch");
     replaceUnnamedNode("slurm-1");
   }
 

@@ -89,7 +89,7 @@ final class SelfTest {
   /** The script's line is the same on all nodes, so it names no folder. */
   private List<String> words(Part part, Path scratch) throws IOException {
     var name = part == Part.PROBES ? "probes.py" : "kills.py";
-    var source = JobPython.client().resolve("muster/_preflight").resolve(name);
+    final var source = JobPython.client().resolve("muster/_preflight").resolve(name);
     var words = new ArrayList<>(plan.flags());
     words.add("--name=" + plan.name() + "-" + part.word());
     words.addAll(List.of("--checkpoints=" + plan.placeOf(part), "--nnodes=" + plan.nodes()));

@@ -73,6 +73,18 @@ class SavingWithinBudgetTest {
   }
 
   @Test
+  void givenOperatorsRequest_whenItsSnapshotIsDropped_thenLaterStepIsSavedSoon() {
+    starts(HOUR);
+    trainsUntil(6);
+    job.checkpointRequested();
+    assertThat(intervalAt(SECOND)).isGreaterThanOrEqualTo(32);
+    trainsUntil(20);
+    assertThat(job.persists()).hasSize(2);
+    assertThat(job.persists().getLast().step()).isBetween(8L, 20L);
+    assertThat(job.differentInReplay()).isEmpty();
+  }
+
+  @Test
   void givenCheckpointsEveryMinute_whenSnapshotsAreExpensive_thenTheUsersIntervalWins() {
     starts(60 * SECOND);
     assertThat(intervalAt(5 * SECOND)).isEqualTo(16);

@@ -142,7 +142,9 @@ public final class CheckpointCommit implements Rounds.Port {
   /** Returns the step that is on its way, after beginning a round unless one is about to end. */
   private OptionalLong saveSoon(Effects<JobEvent> fx) {
     var underWay = rounds.underWaySoon(fx.nowNs());
-    return underWay.isPresent() ? underWay : rounds.now(fx);
+    var step = underWay.isPresent() ? underWay : rounds.now(fx);
+    rounds.keep(fx);
+    return step;
   }
 
   /** Returns whether a request for a checkpoint would be accepted now. */

@@ -65,7 +65,11 @@ public final class Rounds {
   /** Who asks for a checkpoint waits no longer for a snapshot when there is one. */
   private static final long SOON_NS = 5_000_000_000L;
 
+  private static final String WANTED = "/wanted";
+
   /**
+   * One step on its way.
+   *
    * @param marginSteps how far ahead of the newest known step it was named
    */
   record Round(Generation generation, long step, long marginSteps, long sinceNs) {
@@ -84,6 +88,7 @@ public final class Rounds {
   private long trainingSinceStep;
   private long lead; // of the snapshots' numbers over the steps that the script reports
   private boolean extra; // the members save this one for the round alone
+  private transient boolean isWanted;
   private boolean lateTold; // of this round
   private boolean toComeTold;
   private String failureTold = ""; // without its numbers; empty: the newest round arrived
@@ -91,6 +96,8 @@ public final class Rounds {
   private long arrivedNs = Long.MAX_VALUE; // begin of the newest that has arrived, or of training
 
   /**
+   * Creates the rounds of one tier.
+   *
    * @param saves how often there is a snapshot to send
    */
   Rounds(JobView job, SavePacing saves, FailureRisk risk, Port port) {
@@ -115,6 +122,8 @@ public final class Rounds {
   }
 
   /**
+   * Sets the timer of the next round.
+   *
    * @param passedNs since the last round began
    */
   private void arm(long passedNs, Effects<JobEvent> fx) {
@@ -158,6 +167,7 @@ public final class Rounds {
   public void stop(Effects<JobEvent> fx) {
     round = null;
     extra = false; // the next group saves as often as it is told
+    release(fx);
     pacing.stop();
     fx.cancel(port.name());
   }
@@ -179,15 +189,20 @@ public final class Rounds {
     return Optional.ofNullable(round).filter(_ -> sent.complete());
   }
 
+  /** A timer has rung: begins a round, or looks after the one under way. */
   public void due(Effects<JobEvent> fx) {
     if (job.phase() != Phase.TRAINING) {
       return;
     }
-    if (round != null
-        && !extra
-        && round.step < job.spec().lastStep()
-        && saves.dropped(round.step)) {
+    if (isDropped() && isWanted) {
+      now(fx);
+    } else if (isDropped()) {
       round = null;
+    }
+    if (isWanted && round != null && round.step > position()) {
+      arm(0, fx);
+      keep(fx);
+      return;
     }
     long earlyNs = round == null && paced() && saves.hasBudget() ? earlyNs(fx) : 0;
     if (earlyNs > SOON_NS) {
@@ -199,6 +214,29 @@ public final class Rounds {
       order(marginSteps(fx.nowNs()), fx);
     } else {
       waits(fx);
+    }
+  }
+
+  /** Returns whether a longer interval has taken the snapshot that the round waits for. */
+  private boolean isDropped() {
+    return round != null
+        && !extra
+        && round.step < job.spec().lastStep()
+        && saves.dropped(round.step);
+  }
+
+  /** Somebody waits for the round under way, so it moves to a later step if its own is dropped. */
+  void keep(Effects<JobEvent> fx) {
+    isWanted = round != null && saves.hasBudget();
+    if (isWanted) {
+      fx.timer(port.name() + WANTED, SOON_NS, port.due());
+    }
+  }
+
+  private void release(Effects<JobEvent> fx) {
+    if (isWanted) {
+      isWanted = false;
+      fx.cancel(port.name() + WANTED);
     }
   }
 
@@ -239,7 +277,7 @@ public final class Rounds {
 
   /** The step that is on its way, or will be soon. */
   OptionalLong underWaySoon(long nowNs) {
-    return round == null || isFarOff(round.step, nowNs)
+    return round == null || isDropped() || isFarOff(round.step, nowNs)
         ? OptionalLong.empty()
         : OptionalLong.of(round.step);
   }
@@ -329,6 +367,7 @@ public final class Rounds {
     return round != null && round.is(generation, step);
   }
 
+  /** A node has sent its shards of a step, has failed to, or has passed the step. */
   public void told(ToMaster.ShardsWritten message, Effects<JobEvent> fx) {
     if (!isOf(message.generation(), message.step())) {
       return;
@@ -369,6 +408,7 @@ public final class Rounds {
 
   private void over(Effects<JobEvent> fx) {
     round = null;
+    release(fx);
     port.over(fx);
     if (extra) {
       extra = false;
@@ -378,7 +418,7 @@ public final class Rounds {
 
   /** Ends the round; how long it took, s. What it cost moves the next one. */
   double end(Effects<JobEvent> fx) {
-    long tookNs = fx.nowNs() - round.sinceNs;
+    final long tookNs = fx.nowNs() - round.sinceNs;
     if (!followsScript()) {
       pacing.roundArrived(round.step - lead, fx);
     }
