@@ -68,8 +68,6 @@ public final class Rounds {
   private static final String WANTED = "/wanted";
 
   /**
-   * One step on its way.
-   *
    * @param marginSteps how far ahead of the newest known step it was named
    */
   record Round(Generation generation, long step, long marginSteps, long sinceNs) {
@@ -96,8 +94,6 @@ public final class Rounds {
   private long arrivedNs = Long.MAX_VALUE; // begin of the newest that has arrived, or of training
 
   /**
-   * Creates the rounds of one tier.
-   *
    * @param saves how often there is a snapshot to send
    */
   Rounds(JobView job, SavePacing saves, FailureRisk risk, Port port) {
@@ -122,8 +118,6 @@ public final class Rounds {
   }
 
   /**
-   * Sets the timer of the next round.
-   *
    * @param passedNs since the last round began
    */
   private void arm(long passedNs, Effects<JobEvent> fx) {
@@ -189,7 +183,6 @@ public final class Rounds {
     return Optional.ofNullable(round).filter(_ -> sent.complete());
   }
 
-  /** A timer has rung: begins a round, or looks after the one under way. */
   public void due(Effects<JobEvent> fx) {
     if (job.phase() != Phase.TRAINING) {
       return;
@@ -367,7 +360,6 @@ public final class Rounds {
     return round != null && round.is(generation, step);
   }
 
-  /** A node has sent its shards of a step, has failed to, or has passed the step. */
   public void told(ToMaster.ShardsWritten message, Effects<JobEvent> fx) {
     if (!isOf(message.generation(), message.step())) {
       return;
@@ -418,7 +410,7 @@ public final class Rounds {
 
   /** Ends the round; how long it took, s. What it cost moves the next one. */
   double end(Effects<JobEvent> fx) {
-    final long tookNs = fx.nowNs() - round.sinceNs;
+    long tookNs = fx.nowNs() - round.sinceNs;
     if (!followsScript()) {
       pacing.roundArrived(round.step - lead, fx);
     }
