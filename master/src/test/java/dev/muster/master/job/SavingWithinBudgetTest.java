@@ -81,6 +81,7 @@ class SavingWithinBudgetTest {
     trainsUntil(20);
     assertThat(job.persists()).hasSize(2);
     assertThat(job.persists().getLast().step()).isBetween(8L, 20L);
+    assertThat(job.notes()).doesNotContain("still being saved");
     assertThat(job.differentInReplay()).isEmpty();
   }
 

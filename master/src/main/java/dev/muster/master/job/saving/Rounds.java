@@ -192,9 +192,13 @@ public final class Rounds {
     } else if (isDropped()) {
       round = null;
     }
-    if (isWanted && round != null && round.step > position()) {
+    if (isWanted && round != null) {
       arm(0, fx);
-      keep(fx);
+      if (round.step > position()) {
+        keep(fx);
+      } else {
+        release(fx); // its snapshot exists, and five seconds of writing are not late
+      }
       return;
     }
     long earlyNs = round == null && paced() && saves.hasBudget() ? earlyNs(fx) : 0;
