@@ -45,7 +45,8 @@ class SpecCatalogTest {
   void givenATypingError_whenLookedUp_thenTheNearestIsNamed() {
     assertThatThrownBy(() -> SpecCatalog.model("lama3-70b"))
         .hasMessageContaining("did you mean llama3-70b?");
-    assertThatThrownBy(() -> SpecCatalog.gpus("64xH10")).hasMessageContaining("did you mean H100?");
+    assertThatThrownBy(() -> SpecCatalog.gpus("64xH10"))
+        .hasMessageContaining("did you mean H100 or H20?");
     assertThatThrownBy(() -> SpecCatalog.gpus("64"))
         .hasMessage("expected NUMBERxKIND, such as 64xH100: 64");
   }
