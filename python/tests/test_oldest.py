@@ -34,7 +34,8 @@ class Anything(type):
 
 class StandIn(importlib.abc.MetaPathFinder, importlib.abc.Loader):
     def find_spec(self, name, path, target=None):
-        return importlib.util.spec_from_loader(name, self, is_package=True) if name.split(".")[0] in ("torch", "tensorboard") else None
+        stands_in = name.split(".")[0] in ("torch", "tensorboard", "google")
+        return importlib.util.spec_from_loader(name, self, is_package=True) if stands_in else None
 
     def exec_module(self, module):
         module.__getattr__ = lambda name: getattr(Anything("torch", (), {}), name)

@@ -51,6 +51,7 @@ def rig(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
 
 def on_a_gpu(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(saver, "on_gpu", lambda _: True)
+    monkeypatch.setattr(torch.cuda, "get_device_properties", lambda _: mock.Mock(pci_domain_id=0, pci_bus_id=0x3B, pci_device_id=0))
     monkeypatch.setattr(saver, "gpu_of", lambda _: torch.device("cuda", 1), raising=False)
 
 

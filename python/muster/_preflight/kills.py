@@ -21,7 +21,7 @@ import muster
 from muster import resumable
 from muster._preflight import trial
 
-FOLDER, LEVEL = Path.cwd(), sys.argv[1]
+FOLDER = Path.cwd()
 KILLED_AT, SAVED_EVERY = 13, 5
 
 
@@ -94,11 +94,16 @@ def own_checkpoint() -> None:
     dist.destroy_process_group()
 
 
-if LEVEL == "in-place":
-    muster.elastic(in_place)
-elif LEVEL == "rollback":
-    muster.elastic(rollback, sharded=True)
-elif LEVEL == "from-memory":
-    from_memory()
-else:
-    own_checkpoint()
+def main(level: str) -> None:
+    if level == "in-place":
+        muster.elastic(in_place)
+    elif level == "rollback":
+        muster.elastic(rollback, sharded=True)
+    elif level == "from-memory":
+        from_memory()
+    else:
+        own_checkpoint()
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])

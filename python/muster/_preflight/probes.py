@@ -24,10 +24,14 @@ from muster._snapshots.preparation import Preparation
 from muster._snapshots.staging import Staging
 from muster._tensors.registration import Registration
 
-RANK, SIZE, LOCAL_SIZE = (int(os.environ[name]) for name in ("RANK", "WORLD_SIZE", "LOCAL_WORLD_SIZE"))
-GPU = torch.device("cuda", int(os.environ["LOCAL_RANK"])) if torch.cuda.is_available() else None
-BYTES = min(256 << 20, torch.cuda.get_device_properties(GPU).total_memory // 128 >> 20 << 20) if GPU else 16 << 20
+RANK, LOCAL_RANK = (int(os.environ.get(name, "0")) for name in ("RANK", "LOCAL_RANK"))
+SIZE, LOCAL_SIZE = (int(os.environ.get(name, "1")) for name in ("WORLD_SIZE", "LOCAL_WORLD_SIZE"))
+GPU = torch.device("cuda", LOCAL_RANK) if torch.cuda.is_available() else None
 TIMEOUT = timedelta(seconds=60)
+
+
+def probed_bytes() -> int:
+    return min(256 << 20, torch.cuda.get_device_properties(GPU).total_memory // 128 >> 20 << 20) if GPU else 16 << 20
 
 
 class ProbeError(Exception):
@@ -47,10 +51,10 @@ def quickest(call: Callable[[], object]) -> float:
 
 
 def all_reduce() -> tuple[float, str]:
-    numbers = torch.full((BYTES // 4,), float(RANK % 2), device=GPU)
+    numbers = torch.full((probed_bytes() // 4,), float(RANK % 2), device=GPU)
     dist.all_reduce(numbers)
     is_right = bool((numbers == SIZE // 2).all())
-    rate = 2 * (SIZE - 1) / SIZE * BYTES / quickest(lambda: dist.all_reduce(numbers.zero_())) / 1e9
+    rate = 2 * (SIZE - 1) / SIZE * probed_bytes() / quickest(lambda: dist.all_reduce(numbers.zero_())) / 1e9
     if not is_right:
         raise ProbeError("the sum is wrong")
     return rate, f"{dist.get_backend()} on {SIZE} ranks has a bus bandwidth of {rate:.3g} GB/s"
@@ -58,40 +62,41 @@ def all_reduce() -> tuple[float, str]:
 
 def network() -> tuple[float, str]:
     """Gloo uses the interface that Muster has chosen for the copies of snapshots. Each rank sends to its peer on the next node."""
-    group, sent, received = dist.new_group(backend="gloo", timeout=TIMEOUT), torch.ones(BYTES // 4), torch.empty(BYTES // 4)
+    group = dist.new_group(backend="gloo", timeout=TIMEOUT)
+    sent, received = torch.ones(probed_bytes() // 4), torch.empty(probed_bytes() // 4)
 
     def pass_on() -> None:
         sending: Any = dist.isend(sent, (RANK + LOCAL_SIZE) % SIZE, group)
         dist.recv(received, (RANK - LOCAL_SIZE) % SIZE, group)
         sending.wait()
 
-    rate = LOCAL_SIZE * BYTES / quickest(pass_on) / 1e9
+    rate = LOCAL_SIZE * probed_bytes() / quickest(pass_on) / 1e9
     return rate, f"a node receives {rate:.3g} GB/s by TCP over {os.environ.get('GLOO_SOCKET_IFNAME', 'its default interface')}"
 
 
 def shared_file() -> Any:
     file = tempfile.NamedTemporaryFile(dir=Path(os.environ["MUSTER_SOCKET"]).parent)  # noqa: SIM115
-    os.posix_fallocate(file.fileno(), 0, BYTES)
+    os.posix_fallocate(file.fileno(), 0, probed_bytes())
     return file
 
 
 def pinned() -> tuple[Registration, torch.Tensor]:
     with shared_file() as file:
-        memory = mmap.mmap(file.fileno(), BYTES)
+        memory = mmap.mmap(file.fileno(), probed_bytes())
     return Registration(memory), torch.frombuffer(memory, dtype=torch.float32)
 
 
 def pinning() -> tuple[float, str]:
     began = time.perf_counter()
     _registration, room = pinned()
-    seconds, numbers = time.perf_counter() - began, torch.ones(BYTES // 4, device=GPU)
-    rate = BYTES / quickest(lambda: room.copy_(numbers, non_blocking=True)) / 1e9
-    return rate, f"shared memory is pinned at {BYTES / seconds / 1e9:.3g} GB/s, and the GPU fills it at {rate:.3g} GB/s"
+    seconds, numbers = time.perf_counter() - began, torch.ones(probed_bytes() // 4, device=GPU)
+    rate = probed_bytes() / quickest(lambda: room.copy_(numbers, non_blocking=True)) / 1e9
+    return rate, f"shared memory is pinned at {probed_bytes() / seconds / 1e9:.3g} GB/s, and the GPU fills it at {rate:.3g} GB/s"
 
 
 def side_stream() -> tuple[float, str]:
     (_registration, room), staging = pinned(), Staging()
-    expected = torch.rand(BYTES // 4)
+    expected = torch.rand(probed_bytes() // 4)
     state, other = expected.to(GPU), torch.ones(256, 256, device=GPU)
     for _ in range(2):  # the first time loads kernels
         staging.begin({"state": state}, {"state"}, {"state": room.zero_()}, GPU)
@@ -100,7 +105,7 @@ def side_stream() -> tuple[float, str]:
         torch.cuda.synchronize()
         if not (is_whole and torch.equal(room, expected)):
             raise ProbeError("a snapshot that was copied while the GPU computed differs from the state")
-    seconds_per_gb = max(1, staging.stalled_ns()) / BYTES
+    seconds_per_gb = max(1, staging.stalled_ns()) / probed_bytes()
     return 1 / seconds_per_gb, f"a snapshot is exact, and delays the training's stream by {seconds_per_gb * 1e3:.1f} ms per GB"
 
 
@@ -108,7 +113,7 @@ def graphs() -> tuple[float, str]:
     answer: Future[Any] = Future()
     preparation, graph, numbers = Preparation(Buffers(None)), torch.cuda.CUDAGraph(), torch.ones(1024, device=GPU)
     with shared_file() as file:
-        answer.set_result({"file": file.name, "offsets": [0], "sizes": [BYTES]})
+        answer.set_result({"file": file.name, "offsets": [0], "sizes": [probed_bytes()]})
         preparation.begin(lambda: answer, GPU)
         with torch.cuda.graph(graph):
             numbers.mul_(2)

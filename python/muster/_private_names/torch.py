@@ -26,6 +26,7 @@ VERSION = "torch:Tensor._version"
 BUFFERS = "torch.nn:Module._buffers"
 SPARSE_VALUES = "torch:Tensor._values"
 SHARDED_MODULES = ("torch.distributed._composable_state:_module_state_mapping", "torch.nn:Module._apply")  # for FSDP2 under Trainer
+CUDA_START = "torch.cuda:_lazy_call"  # without it, the check of a node's GPUs ends at the first step
 
 # For the snapshots of a script under FSDP that is restarted as a whole.
 FLAT_PARAMETERS = (

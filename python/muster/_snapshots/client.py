@@ -116,17 +116,23 @@ class Client:
         self._preparation.begin(lambda: self._requests.send("prepare", onGpu=gpu is not None, gpuAddress=_address(gpu), **request), gpu)
 
     def reserve(
-        self, found: dict[str, Any], gives_up: Callable[[], bool] = never, make_room: Callable[[], None] = lambda: None, **request: Any
+        self,
+        found: dict[str, Any],
+        gives_up: Callable[[], bool] = never,
+        make_room: Callable[[], None] = lambda: None,
+        gpu: torch.device | None = None,
+        **request: Any,
     ) -> Reserved | None:
         """A buffer for tensors like these. None if it has given up, or all buffers are being read; the last snapshot waits for one.
 
         make_room: called before the agent allocates
+        gpu: the one that copies into the buffer
         request: the fields of the message `reserve`"""
         layout, started_ns = self._file.describe(found), time.monotonic_ns()
         if not self._preparation.wait(gives_up):
             return None
         make_room()
-        request["gpuAddress"] = _address(torch.device("cuda", torch.cuda.current_device())) if request["onGpu"] else None
+        request["gpuAddress"] = _address(gpu)
         prepared_ns = time.monotonic_ns()
         answer = self._reserved(request, gives_up)
         while request["last"] and answer and not (answer["file"] or gives_up()):

@@ -234,7 +234,8 @@ class Saver:
         gives_up = self._agent.is_stopped if last else lambda: self._agent.over(point["generation"])
         is_on_gpu = on_gpu(found)
         make_room = self.make_room if is_large else lambda: None
-        reserved = self._client.reserve(found, gives_up, make_room, **point, **_needs(run, is_large), onGpu=is_on_gpu, last=last)
+        gpu = gpu_of(found) if is_on_gpu else None
+        reserved = self._client.reserve(found, gives_up, make_room, gpu, **point, **_needs(run, is_large), onGpu=is_on_gpu, last=last)
         if not reserved:
             return None
         started = time.monotonic_ns()

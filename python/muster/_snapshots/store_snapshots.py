@@ -108,7 +108,9 @@ class Snapshots:
         gpus = {piece.device for pieces in files.values() for piece in pieces if piece.is_cuda}
         point: dict[str, Any] = {"generation": self._generation, "step": number, "shard": self._rank, "shards": self._world_size}
         kept = [keeps.generation, keeps.number]
-        reserved = self._client.reserve(shapes, **point, savers=savers, hasReplicas=False, onGpu=bool(gpus), last=waits, keeps=kept)
+        reserved = self._client.reserve(
+            shapes, gpu=next(iter(gpus), None), **point, savers=savers, hasReplicas=False, onGpu=bool(gpus), last=waits, keeps=kept
+        )
         if not reserved:
             return None
         setup_ns = reserved.setup_ns + (self._register(reserved.buffer) if gpus else 0)

@@ -25,8 +25,9 @@ import picocli.CommandLine.Spec;
     description = {
       "Check that a job can run on this node, without starting it.",
       "Takes the flags and the command of muster run. With GPUs, it ends with a trial: a small run"
-          + " in which a rank is killed. With --rehearse, it runs your script instead. With --self-test, it tries"
-          + " snapshots and each recovery level on all nodes of an allocation."
+          + " in which a rank is killed. With --rehearse, it runs your script instead. With"
+          + " --self-test, it tries snapshots and each recovery level on all nodes of an"
+          + " allocation."
     },
     footer = {
       "",
