@@ -1,5 +1,5 @@
 """A state of argv[1] MiB with cheap steps. Rank 0 notes the bytes that the first group has in shared memory. With $HOLD, ranks
-wait for the file `go` after step 2."""
+wait for the file `go` after step 2. With $COPIES, rank 0 first waits for the agent to allocate that many buffers."""
 
 import os
 import sys
@@ -11,10 +11,16 @@ import probe
 import torch
 
 
+def shared_bytes():
+    return sum(file.lstat().st_blocks * 512 for file in Path(os.environ["MUSTER_SOCKET"]).parent.rglob("*"))
+
+
 def note_shared_memory(run):
     if run.rank == 0 and run.generation == 1:
-        files = Path(os.environ["MUSTER_SOCKET"]).parent.rglob("*")
-        probe.append("shared.log", sum(file.lstat().st_blocks * 512 for file in files))
+        deadline = time.monotonic() + 30
+        while shared_bytes() < int(os.environ.get("COPIES", "0")) * int(sys.argv[1]) << 20 and time.monotonic() < deadline:
+            time.sleep(0.02)  # the agent allocates the second buffer after it has answered the first snapshot
+        probe.append("shared.log", shared_bytes())
         for stripes in Path(run._agent.folder).glob("stripes-*"):
             probe.append("stripes.log", int.from_bytes(stripes.read_bytes()[8:16], "little"))  # the newest step that rank 1 has written
 

@@ -55,6 +55,7 @@ class HostMemoryTest {
   /** Both ranks write the snapshot of step 4, from which training resumes. */
   static void assertResumesFromStripes(FrameworkRuns runs) {
     runs.environment("PYTHONPATH", Path.of("../python").toAbsolutePath().normalize().toString());
+    runs.environment("COPIES", "2");
     var result = runs.assertSameAsTorchrun(runs.elastic("*@step=7"));
     assertThat(result.recoveries().getFirst().stepsRedone()).isBetween(0L, 5L);
     assertCopies(runs, 2);
