@@ -26,7 +26,6 @@ VERSION = "torch:Tensor._version"
 BUFFERS = "torch.nn:Module._buffers"
 SPARSE_VALUES = "torch:Tensor._values"
 SHARDED_MODULES = ("torch.distributed._composable_state:_module_state_mapping", "torch.nn:Module._apply")  # for FSDP2 under Trainer
-CUDA_START = "torch.cuda:_lazy_call"  # without it, the check of a node's GPUs ends at the first step
 
 # For the snapshots of a script under FSDP that is restarted as a whole.
 FLAT_PARAMETERS = (
@@ -169,6 +168,8 @@ RELOADED_SCHEDULERS = Feature(
     "torch.optim.lr_scheduler:LambdaLR._step_count",
 )
 
+GPU_CHECK = Feature("the check of a node's GPUs may overlap the script's start, and take GPU memory from it", "torch.cuda:_lazy_call")
+
 TORN_CHECKPOINTS = Feature(
     "torn checkpoints of torch.distributed.checkpoint are not set aside",
     newer=("torch.distributed.checkpoint.state_dict_saver:_save_state_dict",),
@@ -190,6 +191,7 @@ OF_WORKERS = (
     REDONE_BATCHES,
     LOADING_IN_PLACE,
     RELOADED_SCHEDULERS,
+    GPU_CHECK,
 )
 
 # Used where PyTorch has them; no result depends on them.
