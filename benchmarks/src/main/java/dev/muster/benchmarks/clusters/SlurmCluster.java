@@ -28,7 +28,7 @@ public final class SlurmCluster implements Cluster {
   private Launcher launcher;
   private String lost;
 
-  /** Has three nodes. */
+  /** Prepares a cluster of three nodes. */
   public SlurmCluster() {
     this(3);
   }
@@ -98,7 +98,7 @@ public final class SlurmCluster implements Cluster {
     setState(host, "fail");
   }
 
-  /** Allows the user so many nodes at a time. */
+  /** Limits the number of nodes that the user may have at a time. */
   void limitNodes(int most) throws IOException {
     slurm.call("quota", "" + most);
   }

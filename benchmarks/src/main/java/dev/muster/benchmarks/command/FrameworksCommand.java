@@ -160,8 +160,8 @@ final class FrameworksCommand extends BenchmarkCommand {
 
   private boolean compare(Framework framework, Path folder) throws IOException {
     int steps = Kill.stepsFor(Math.max(kills, restarts));
-    var calm = Launcher.TORCHRUN.run(python, framework, folder.resolve("calm"), steps, List.of());
-    if (!calm.finished()) {
+    var undisturbed = Launcher.TORCHRUN.run(python, framework, folder.resolve("calm"), steps, List.of());
+    if (!undisturbed.finished()) {
       say(framework + ": the undisturbed run under torchrun failed");
       return false;
     }
@@ -183,16 +183,16 @@ final class FrameworksCommand extends BenchmarkCommand {
         good = false;
         continue;
       }
-      say(row(framework, launcher, record, calm));
-      good &= !inPlace || recoveredInPlace(record, calm);
+      say(row(framework, launcher, record, undisturbed));
+      good &= !inPlace || recoveredInPlace(record, undisturbed);
     }
     return good;
   }
 
-  private boolean recoveredInPlace(TrainingRecord record, TrainingRecord calm) {
-    return record.processes() == calm.processes() + kills
-        && record.parameters().equals(calm.parameters())
-        && record.losses().equals(calm.losses())
+  private boolean recoveredInPlace(TrainingRecord record, TrainingRecord undisturbed) {
+    return record.processes() == undisturbed.processes() + kills
+        && record.parameters().equals(undisturbed.parameters())
+        && record.losses().equals(undisturbed.losses())
         && record.recoveries().stream().allMatch(recovery -> recovery.redone() <= 1);
   }
 
@@ -202,7 +202,7 @@ final class FrameworksCommand extends BenchmarkCommand {
 
   /** Runs that restart are shorter than the undisturbed one, so only their losses are compared. */
   private static String row(
-      Framework framework, Launcher launcher, TrainingRecord record, TrainingRecord calm) {
+      Framework framework, Launcher launcher, TrainingRecord record, TrainingRecord undisturbed) {
     var seconds = record.recoveries().stream().map(Recovery::seconds).toList();
     double step = record.stepSeconds();
     return ROW.formatted(
@@ -212,11 +212,11 @@ final class FrameworksCommand extends BenchmarkCommand {
         format("%.2f", Median.of(seconds)),
         format("%.2f", Collections.max(seconds)),
         record.mostRedone(),
-        launcher == Launcher.ELASTIC ? verdict(record.parameters().equals(calm.parameters())) : "-",
+        launcher == Launcher.ELASTIC ? verdict(record.parameters().equals(undisturbed.parameters())) : "-",
         verdict(
             launcher == Launcher.ELASTIC
-                ? record.losses().equals(calm.losses())
-                : calm.losses().entrySet().containsAll(record.losses().entrySet())),
-        format("%.1f ms, %+.1f %%", 1e3 * step, 100 * (step / calm.stepSeconds() - 1)));
+                ? record.losses().equals(undisturbed.losses())
+                : undisturbed.losses().entrySet().containsAll(record.losses().entrySet())),
+        format("%.1f ms, %+.1f %%", 1e3 * step, 100 * (step / undisturbed.stepSeconds() - 1)));
   }
 }

@@ -3,7 +3,7 @@ package dev.muster.benchmarks.command;
 import dev.muster.cli.BenchModule;
 import java.util.List;
 
-/** All of this module; {@code muster bench --help} names them in this order. */
+/** The benchmarks of this module, in the order of {@code muster bench --help}. */
 public final class Measurements implements BenchModule {
   @Override
   public List<Class<?>> commands() {

@@ -20,8 +20,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 
 /**
- * Nodes with one rank each, and what a master tells of them: a step every 100 ms, and now and then
- * a rank that is lost and replaced. One thread, but for {@link #master}.
+ * Nodes with one rank each, and a master's reports on them: a step every 100 ms, and now and then a
+ * rank that is lost and replaced. Only {@link #master} is thread-safe.
  */
 final class MadeUpFleet {
   private static final long STEP_MS = 100;
@@ -45,7 +45,7 @@ final class MadeUpFleet {
     hosts = hosts();
   }
 
-  /** What the files of a run say that began so long ago, as its former master left them. */
+  /** Writes the events and samples that an earlier master has left of a run of this age. */
   void past(RunFolder folder, long nowEpochMillis, long days) throws IOException {
     long at = nowEpochMillis - TimeUnit.DAYS.toMillis(days);
     try (var log = EventLog.open(folder.events());
@@ -180,7 +180,7 @@ final class MadeUpFleet {
         .toList();
   }
 
-  /** As any thread may ask for it. */
+  /** Returns the master's view of the nodes. Any thread may call this method. */
   MasterSnapshot master() {
     var rows =
         nodes.stream()
@@ -190,7 +190,7 @@ final class MadeUpFleet {
     return new MasterSnapshot("served", "ACTIVE", 1, "h:1", 1, 1, "0.1", 1, rows, hosts, List.of());
   }
 
-  /** Time has passed. */
+  /** Advances training by this time, and returns the progress report. */
   Progress progress(long passedMs) {
     step += passedMs / STEP_MS;
     var ranks =

@@ -18,12 +18,12 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.TimeUnit;
 
 /**
- * All that a master tells of its run, to the same places and as often, of a {@link MadeUpFleet}.
+ * Publishes the reports of a {@link MadeUpFleet} to the same outlets and as often as a master does.
  * Arguments: run folder, number of nodes, age of the run in days. Ends with its standard input.
  */
 public final class ServedRun {
-  private static final long EVERY_MS = 500; // as often as a master looks at its nodes
-  private static final int LOSS_EVERY = 40; // looks: far more often than in any fleet
+  private static final long EVERY_MS = 500; // as often as a master polls its nodes
+  private static final int LOSS_EVERY = 40; // polls: far more often than in any fleet
 
   private ServedRun() {}
 
@@ -45,11 +45,11 @@ public final class ServedRun {
                     folder,
                     keeper,
                     fleet::master,
-                    new Nobody(),
-                    () -> new MusterBeans(beans, new Nobody()))),
+                    new RefusingOperator(),
+                    () -> new MusterBeans(beans, new RefusingOperator()))),
             result -> result);
-    for (int look = 1; ; look++) {
-      if (look % LOSS_EVERY == 0) {
+    for (int poll = 1; ; poll++) {
+      if (poll % LOSS_EVERY == 0) {
         fleet.loses(System.currentTimeMillis()).forEach(report::relay);
       }
       report.publish(fleet.progress(EVERY_MS));
@@ -63,13 +63,13 @@ public final class ServedRun {
         // the parent process is alive
       }
     } catch (IOException gone) {
-      // likewise
+      // the parent process has ended
     }
     Runtime.getRuntime().halt(0);
   }
 
-  /** Viewers only look. */
-  private static final class Nobody implements Operator {
+  /** Refuses every action, since the benchmark's viewers only read. */
+  private static final class RefusingOperator implements Operator {
     @Override
     public void stop(String job, long generation, String reason) {
       throw new UnsupportedOperationException("stop");

@@ -15,7 +15,7 @@ import java.util.Random;
  * @param seed chooses the tensors, the elements and the steps at which it recurs
  */
 public record Fault(Kind kind, int bit, int rank, int delay, int seed) {
-  /** Within so many steps a lasting difference between replicas should be found. */
+  /** A lasting difference between replicas should be found within this number of steps. */
   static final int AIM_STEPS = 100;
 
   private static final int MANTISSA_BITS = 23;
@@ -27,7 +27,7 @@ public record Fault(Kind kind, int bit, int rank, int delay, int seed) {
   private static final int RECURRING_GRADIENT_STEPS = 40;
   private static final int AFTER_GRADIENT_STEPS = 5;
 
-  /** What holds the bit. A gradient is damaged before the all-reduce. */
+  /** The tensor that holds the bit. A gradient is damaged before the all-reduce. */
   public enum Target {
     PARAMETER,
     OPTIMIZER,
@@ -79,7 +79,7 @@ public record Fault(Kind kind, int bit, int rank, int delay, int seed) {
     return new Fault(kind, MANTISSA_BITS + EXPONENT_BITS - 1, rank, delay, seed);
   }
 
-  /** Returns in how many steps, from the first flip on, it can recur. */
+  /** Returns the number of steps, from the first flip on, in which the fault can recur. */
   int faultySteps() {
     if (!kind.recurring()) {
       return 0;

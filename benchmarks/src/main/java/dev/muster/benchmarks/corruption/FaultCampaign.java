@@ -9,7 +9,7 @@ import java.util.Random;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
 
-/** Injects faults into runs of {@code faults.py}, and reports what became of them. */
+/** Injects faults into runs of {@code faults.py}, and reports Muster's response to each. */
 public final class FaultCampaign {
   private final ScriptRuns runs;
   private final List<String> flags;
@@ -33,7 +33,7 @@ public final class FaultCampaign {
   /**
    * Divides the faults among the setups, and injects them in as few runs as possible.
    *
-   * @return whether all were injected, and Muster kept its promises
+   * @return whether all faults were injected, and Muster kept its promises
    */
   public boolean run(int count, List<Kind> kinds, List<Setup> setups, Random random)
       throws IOException, InterruptedException {
@@ -65,8 +65,9 @@ public final class FaultCampaign {
       throws IOException, InterruptedException {
     var verdicts = new ArrayList<Verdict>();
     while (verdicts.size() < faults.size()) {
-      int most = setup.emulated() ? ScriptRuns.SPARE_GPUS : faults.size(); // each may bar one
-      var plan = faults.stream().skip(verdicts.size()).limit(most).toList();
+      // Each fault may exclude one GPU.
+      int faultsPerRun = setup.emulated() ? ScriptRuns.SPARE_GPUS : faults.size();
+      var plan = faults.stream().skip(verdicts.size()).limit(faultsPerRun).toList();
       var folder = runs.folder("faults-" + setup);
       Files.write(folder.resolve("plan"), Fault.plan(plan));
       var outcome = runs.run(folder, setup, flags, "faults.py", folder.toString());

@@ -130,10 +130,10 @@ final class StandInAgent {
       case ToAgent.Kill kill -> lose(kill.worker());
       case ToAgent.CheckStorage(var check, _) ->
           master.accept(new ToMaster.StorageChecked(node, check, "/shared", "one", List.of(), ""));
-      case ToAgent.TryNode(var trial, _) ->
-          master.accept(new ToMaster.NodeTried(node, trial, 1_000_000, true, 1_000_000, ""));
-      case ToAgent.TryPeers(var trial, _) ->
-          master.accept(new ToMaster.PeersTried(node, trial, List.of()));
+      case ToAgent.TryNode(var check, _) ->
+          master.accept(new ToMaster.NodeTried(node, check, 1_000_000, true, 1_000_000, ""));
+      case ToAgent.TryPeers(var check, _) ->
+          master.accept(new ToMaster.PeersTried(node, check, List.of()));
       case ToAgent.Knock(var number, _) -> master.accept(new ToMaster.Knocked(node, number, true));
       case ToAgent.ListCheckpoints _ ->
           master.accept(
@@ -247,7 +247,7 @@ final class StandInAgent {
     master.accept(new ToMaster.GpusAssigned(node, gpus));
   }
 
-  /** Sends what is due by the clock, and returns whether there was anything. */
+  /** Sends the heartbeat and the figures if they are due, and returns whether it has sent any. */
   boolean tick(long nowNs) {
     checkLease(nowNs);
     if (!welcomed || nowNs < beatNs) {

@@ -8,7 +8,7 @@ import java.nio.file.Files;
 import java.util.List;
 import java.util.regex.Pattern;
 
-/** Takes an agent that stands for a host from a run, with its processes and its shared memory. */
+/** Simulates the loss of a host: removes an agent, its processes and its shared memory. */
 record HostLoss(RunFolder run) {
   private static final String NODE = "n1";
   private static final Pattern COPIED =

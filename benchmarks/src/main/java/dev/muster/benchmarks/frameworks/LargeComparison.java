@@ -18,20 +18,20 @@ import java.util.stream.Stream;
  * loses a rank directly after a save, so neither redoes a step.
  *
  * @param flags further flags of {@code muster run}
- * @param dlrover the folder of its packages
- * @param kills of each launcher, each in a run of its own
+ * @param dlrover the folder of DLRover's packages
+ * @param kills the number of kills under each launcher, each in a run of its own
  */
 public record LargeComparison(String python, List<String> flags, Path dlrover, int kills) {
   /** The first snapshot into each of the two buffers faults its pages in. */
-  private static final int COLD = 2;
+  private static final int COLD_SNAPSHOTS = 2;
 
-  private static final int SNAPSHOTS = COLD + 5;
+  private static final int SNAPSHOTS = COLD_SNAPSHOTS + 5;
 
-  /** Prints the results, and returns whether all were measured. */
+  /** Prints the results, and returns whether every figure was measured. */
   public boolean run(Path folder, Consumer<String> out) throws IOException {
     out.accept("Trainer with ZeRO-2, 103M parameters, fp32, AdamW, 2 ranks; a snapshot every step");
     var ours = killed(Launcher.RESTARTING, folder.resolve("muster"), SNAPSHOTS, List.of(), out);
-    var warm = ours.undisturbed().values("snapshot").stream().skip(COLD).toList();
+    var warm = ours.undisturbed().values("snapshot").stream().skip(COLD_SNAPSHOTS).toList();
     if (warm.isEmpty()) {
       out.accept("Muster took no warm snapshot");
       return false;

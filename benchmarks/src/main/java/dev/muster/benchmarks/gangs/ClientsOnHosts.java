@@ -36,11 +36,11 @@ public final class ClientsOnHosts {
 
   private final Islands.Client trainer;
   private final Islands.Client other;
-  private final AtomicInteger changes = new AtomicInteger(); // 1: power off; 2: that is noticed
+  private final AtomicInteger changes = new AtomicInteger(); // 1: power off; 2: loss detected
   private final AtomicInteger lostWithHost = new AtomicInteger();
   private final AtomicInteger lostElsewhere = new AtomicInteger();
   private PipelinedModel model = PipelinedModel.initial();
-  private volatile boolean held = true;
+  private volatile boolean allChecksPassed = true;
 
   private ClientsOnHosts(Islands islands) {
     trainer = islands.client("trainer", 2);
@@ -58,19 +58,19 @@ public final class ClientsOnHosts {
       int programs = Integer.parseInt(words[3]);
       for (int round = -3; round < Integer.parseInt(words[2]) && programs > 0; round++) {
         var figures = dispatch.measure(programs, 20);
-        if (round >= 0) { // the others warm the JVMs up
+        if (round >= 0) { // earlier rounds warm the JVMs up
           System.out.println("Muster      " + figures);
         }
       }
       clients.share();
       clients.trainThroughPowerLoss();
     }
-    System.exit(clients.held ? 0 : 1);
+    System.exit(clients.allChecksPassed ? 0 : 1);
   }
 
   private void check(boolean holds, String format, Object... figures) {
     say((holds ? "" : "FAILED: ") + format, figures);
-    held &= holds;
+    allChecksPassed &= holds;
   }
 
   private static void say(String format, Object... figures) {
@@ -86,8 +86,9 @@ public final class ClientsOnHosts {
   }
 
   /**
-   * Both clients always have programs waiting, which all take equally long. A second stage would
-   * not: it occupies its devices while its input travels, and the larger share waits more often.
+   * Both clients always have programs waiting, which all take equally long. Programs with a second
+   * stage would not: that stage occupies its devices while its input travels, and the larger share
+   * waits more often.
    */
   private void share() {
     var stage = new Program("one", List.of(new Program.Stage("only", Dispatch.ISLAND, DEVICES)));

@@ -2,11 +2,11 @@ package dev.muster.benchmarks.mishaps;
 
 import java.util.Set;
 
-/** Something that the campaign did or saw in a run. The oracles read the facts in their order. */
+/** An action or an observation of the campaign in a run. The oracles read the facts in their order. */
 sealed interface Fact {
-  /** Where a state is, which decides what can destroy it. */
+  /** Where a state is, which decides the mishaps that can destroy the state. */
   enum Place {
-    /** In ranks that have survived. */
+    /** The live state of ranks that have survived. */
     PROCESSES,
     /** A snapshot in shared memory or in the run folder. */
     HOST,
@@ -40,7 +40,7 @@ sealed interface Fact {
   /** Muster's log says that it has deleted this checkpoint. */
   record DeletionLogged(long step) implements Fact {}
 
-  /** A rank begins a step, with a state that has had so many updates. */
+  /** A rank begins a step, with a state that has had this number of updates. */
   record Trains(long afterStep) implements Fact {}
 
   /** A rank has exported its final weights. */

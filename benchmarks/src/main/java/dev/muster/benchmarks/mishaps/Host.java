@@ -29,7 +29,7 @@ final class Host implements AutoCloseable {
   private final ProcessHandle init;
   private Process launcher;
 
-  /** Starts a host, whose volume has what the former host of this folder has left. */
+  /** Starts a host, whose volume has the files that the previous host of this folder has left. */
   Host(String name, Path folder) throws IOException {
     this.folder = folder;
     shell =
@@ -47,7 +47,7 @@ final class Host implements AutoCloseable {
     init = shell.children().findFirst().orElseThrow();
   }
 
-  /** Returns where the campaign finds what this host has at an absolute path. */
+  /** Returns the path under which the campaign sees an absolute path of this host. */
   Path view(Path path) {
     return Path.of("/proc/" + init.pid() + "/root" + path);
   }

@@ -73,7 +73,7 @@ record JobFiles(Path folder, Setup setup) {
     RunFiles.writeText(file, Files.readString(file).replaceFirst(pattern, replacement));
   }
 
-  /** Removes what Muster keeps on a host. An import profile spares each rank its own imports. */
+  /** Removes Muster's local files of a host. An import profile spares each rank its own imports. */
   void resetHost() throws IOException {
     for (var local : List.of("job/runs", "cache", "state")) {
       ScratchFolder.delete(folder.resolve(local));

@@ -7,8 +7,8 @@ import java.util.Set;
 /**
  * An ordinary event, and its moment in a run.
  *
- * @param step the earliest one, for a mishap in a step or a save
- * @param rank whose progress sets the moment, and which an exception or a kill hits
+ * @param step the earliest step, for a mishap in a step or a save
+ * @param rank the rank whose progress sets the moment, and which an exception or a kill hits
  */
 record Mishap(Kind kind, Phase phase, long step, int rank) {
   /** What happens. */
@@ -16,18 +16,18 @@ record Mishap(Kind kind, Phase phase, long step, int rank) {
     EXCEPTION,
     KILL_RANK,
     KILL_ALL,
-    /** To the launcher, as Kubernetes sends it. */
+    /** SIGTERM to the launcher, as Kubernetes sends it. */
     SIGTERM,
-    /** To every process, as Slurm sends it. */
+    /** SIGTERM to every process, as Slurm sends it. */
     SIGTERM_ALL,
-    /** To the launcher's process group, as a terminal sends it. */
+    /** SIGINT to the launcher's process group, as a terminal sends it. */
     SIGINT,
     SUSPENSION,
     DISK_FULL,
     DISK_ABSENT,
     SHM_FULL,
     SHM_ABSENT,
-    /** As systemd does at a logout. */
+    /** All files in shared memory are deleted, as systemd does at a logout. */
     SHM_EMPTIED,
     /** A comment in the script, and new time stamps on all files. */
     HARMLESS_EDIT,
@@ -43,12 +43,12 @@ record Mishap(Kind kind, Phase phase, long step, int rank) {
     static final Set<Kind> OF_DISK = EnumSet.of(DISK_FULL, DISK_ABSENT);
     static final Set<Kind> OF_SHM = EnumSet.of(SHM_FULL, SHM_ABSENT, SHM_EMPTIED);
 
-    /** Each holds for one start, and is then undone. */
+    /** Each of these edits holds for one start, and is then undone. */
     static final Set<Kind> CHANGES =
         EnumSet.of(MISFITTING_EDIT, FAILING_LOADS, CHANGED_CONFIG, CHANGED_DATA);
   }
 
-  /** Where the run is. The scripts report all but the last through {@code probe.py}. */
+  /** Where the run is. The scripts report every phase but the last through {@code probe.py}. */
   enum Phase {
     SETUP,
     RESUME,
@@ -58,11 +58,11 @@ record Mishap(Kind kind, Phase phase, long step, int rank) {
     BETWEEN_STARTS
   }
 
-  /** More than lie between two saves. */
+  /** More steps than lie between two saves. */
   private static final int STEPS_OVERDUE = 12;
 
   /**
-   * Returns whether it happens now. Not every script shows every phase, so a mishap whose phase has
+   * Returns whether the mishap is due. Not every script shows every phase, so a mishap whose phase has
    * not come takes a later step, or the end of the loop.
    */
   boolean isDue(Phase now, int nowRank, long nowStep) {

@@ -124,21 +124,21 @@ public final class MishapCampaign {
   }
 
   private Outcome judge(Plan plan, JobFiles files) throws InterruptedException {
-    var trial = new Trial(plan, files, () -> settings.musterRun().get().python(settings.python()));
+    var mishapRun = new MishapRun(plan, files, () -> settings.musterRun().get().python(settings.python()));
     var breaches = new ArrayList<String>();
     try {
-      trial.run();
-      breaches.addAll(Oracles.breaches(trial.facts()));
+      mishapRun.run();
+      breaches.addAll(Oracles.breaches(mishapRun.facts()));
       if (breaches.isEmpty()) {
-        Oracles.wrongResult(trial.facts(), references.of(files)).ifPresent(breaches::add);
+        Oracles.wrongResult(mishapRun.facts(), references.of(files)).ifPresent(breaches::add);
       }
-      if (trial.facts().stream().noneMatch(Fact.Struck.class::isInstance)) {
+      if (mishapRun.facts().stream().noneMatch(Fact.Struck.class::isInstance)) {
         breaches.add("the run has met none of " + plan.mishaps());
       }
     } catch (IOException | RuntimeException e) {
       breaches.add(e.toString());
     }
-    return new Outcome(plan, trial.facts(), breaches);
+    return new Outcome(plan, mishapRun.facts(), breaches);
   }
 
   private static <T> String count(List<Outcome> outcomes, Function<Outcome, Stream<T>> values) {

@@ -38,7 +38,7 @@ final class Oracles {
         .toList();
   }
 
-  /** Training never goes behind the newest state that was saved and that no mishap destroyed. */
+  /** Training never resumes before the newest state that was saved and that no mishap destroyed. */
   static Optional<String> wentBack(List<Fact> facts) {
     var newest = new EnumMap<Place, Long>(Place.class);
     for (var fact : facts) {
@@ -57,8 +57,8 @@ final class Oracles {
   }
 
   /**
-   * A checkpoint of Muster goes only when enough newer ones are complete; on a full disk, one is
-   * enough. The scripts keep all of their own.
+   * A checkpoint of Muster is deleted only when enough newer ones are complete; on a full disk, one is
+   * enough. The scripts keep all their own checkpoints.
    */
   static Optional<String> vanished(List<Fact> facts) {
     var before = new HashMap<Place, Set<Long>>();
@@ -178,7 +178,7 @@ final class Oracles {
     return digests;
   }
 
-  /** Returns the steps that the former listing of the place had, and notes the new one. */
+  /** Returns the steps that have vanished since the place's last listing, and notes the new one. */
   private static Set<Long> gone(Map<Place, Set<Long>> listings, Fact.Listed now) {
     var present = new TreeSet<>(now.steps());
     present.addAll(now.aside());

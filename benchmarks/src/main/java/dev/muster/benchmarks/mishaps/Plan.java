@@ -53,7 +53,7 @@ record Plan(long seed, Setup setup, List<Mishap> mishaps) {
       case SHM_ABSENT, SHM_EMPTIED -> lacks(earlier, Kind.OF_SHM) ? lasting : 0;
       case HARMLESS_EDIT -> isDown ? 12 : 1;
       case MISFITTING_EDIT, FAILING_LOADS -> mayChange ? 8 : 0;
-      // A script that loads its own checkpoint decides for itself what it continues.
+      // A script that loads its own checkpoint decides for itself whether it resumes.
       case CHANGED_CONFIG, CHANGED_DATA ->
           mayChange && setup.level != Setup.Level.OWN_CHECKPOINT ? 10 : 0;
       case NEW_HOST -> isDown && Kind.ENDING.contains(earlier.getLast().kind()) ? 40 : 0;

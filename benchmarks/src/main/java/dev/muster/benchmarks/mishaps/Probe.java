@@ -13,7 +13,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.function.Function;
 
-/** The campaign's end of {@code probe.py}: a rank reports where it is, and waits for an answer. */
+/** The campaign's side of {@code probe.py}: a rank reports where it is, and waits for an answer. */
 final class Probe implements AutoCloseable {
   /** The place of a call that carries the digest of the final weights. */
   static final String RESULT = "RESULT";

@@ -38,7 +38,7 @@ final class References {
     return versions;
   }
 
-  /** Returns the digest of each rank. Any thread may call it. */
+  /** Returns the digest of each rank. Thread-safe. */
   Map<Integer, String> of(JobFiles job) throws IOException {
     var inputs = List.of(python, versions, job.setup().arguments, job.originals()).toString();
     var file =

@@ -22,7 +22,7 @@ import java.util.stream.Stream;
 final class SavedStates {
   private static final Pattern STEP = Pattern.compile("(?:step|checkpoint)-(\\d+).*");
 
-  /** The second wording is that of earlier releases, which the campaign can be aimed at. */
+  /** The second wording is that of earlier releases, which the campaign can also test. */
   private static final Pattern DELETION =
       Pattern.compile(
           "(?:retention deletes a checkpoint: step=|checkpoints removed: steps=\\[)"
@@ -82,7 +82,7 @@ final class SavedStates {
     return points;
   }
 
-  /** Returns the newest step of which one generation has left so many ranks' snapshots, or 0. */
+  /** Returns the newest step for which enough ranks of one generation have a snapshot, or 0. */
   static long newestWhole(Set<SnapshotPoint> points, int ranksNeeded) {
     return points.stream()
         .collect(Collectors.groupingBy(point -> List.of(point.generation(), point.step())))

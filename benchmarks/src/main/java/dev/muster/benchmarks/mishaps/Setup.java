@@ -28,7 +28,7 @@ enum Setup {
     OWN_CHECKPOINT
   }
 
-  /** How often it is drawn. A framework's imports take longer than the rest of a run. */
+  /** How often the setup is drawn. A framework's imports take longer than the rest of a run. */
   final int weight;
 
   final Level level;

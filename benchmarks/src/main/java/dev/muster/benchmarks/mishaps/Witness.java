@@ -43,7 +43,7 @@ final class Witness {
     facts.add(fact);
   }
 
-  /** Notes the states that have been saved or deleted since the last look. */
+  /** Notes the states that have been saved or deleted since the last call. */
   void look(Host host) throws IOException {
     readReports();
     addIfNew(Place.STORAGE, SavedStates.checkpoints(host.volume().resolve("saved")));
@@ -62,7 +62,7 @@ final class Witness {
     add(new Fact.Lost(Place.HOST));
   }
 
-  /** Notes the end of a start, after all that it has left. */
+  /** Notes the end of a start, after the states and the logged deletions that the start has left. */
   void exited(Host host, int code) throws IOException {
     look(host);
     SavedStates.loggedDeletions(log(), files.job().resolve("runs")).stream()

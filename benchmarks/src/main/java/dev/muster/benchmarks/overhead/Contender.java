@@ -40,7 +40,7 @@ public enum Contender {
     return this == DLROVER || system() == TORCHFT || this == NVRX;
   }
 
-  /** Returns why it has no way to run the workload. */
+  /** Returns why this contender cannot run the workload. */
   Optional<String> obstacle(Workload workload) {
     return system() == TORCHFT && !workload.isLoop()
         ? Optional.of("it needs its own DDP and optimizer wrappers, which Trainer does not use")
@@ -122,7 +122,7 @@ public enum Contender {
     };
   }
 
-  /** Returns whether it has the spare that it starts in the background. */
+  /** Returns whether the contender's spare is ready, if it starts one in the background. */
   boolean isReady(Job job) throws IOException {
     return this != MUSTER || Runs.progress(job.runFolder()).spares() > 0;
   }

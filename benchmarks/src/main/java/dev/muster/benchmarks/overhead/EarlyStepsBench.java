@@ -11,16 +11,16 @@ import java.util.Map;
 import java.util.function.Consumer;
 
 /**
- * Times the steps of runs that are never held, so that the figures include what Muster does early
+ * Times the steps of runs that are never paused, so that the figures include what Muster does early
  * in a run: spares start, and the JVMs compile.
  *
- * @param runs of each launcher
+ * @param runs the number of runs of each launcher
  */
 public record EarlyStepsBench(Testbed testbed, int runs, Consumer<String> out) {
   private static final List<Window> WINDOWS =
       List.of(new Window(1, 50), new Window(50, 150), new Window(200, 600));
 
-  /** The steps after the first of these, up to the last. */
+  /** The steps after {@code after}, up to and including {@code last}. */
   private record Window(int after, int last) {
     double meanMs(List<Double> fromSecondStep) {
       var steps = fromSecondStep.subList(after - 1, last - 1);
@@ -50,9 +50,9 @@ public record EarlyStepsBench(Testbed testbed, int runs, Consumer<String> out) {
     var launchers = Launcher.values();
     for (int turn = 0; turn < runs * launchers.length; turn++) {
       var launcher = launchers[(turn + turn / launchers.length) % launchers.length];
-      var found = run(launcher, workload);
-      figures.computeIfAbsent(launcher, _ -> new ArrayList<>()).add(found);
-      out.accept(row(launcher.label, found));
+      var runFigures = run(launcher, workload);
+      figures.computeIfAbsent(launcher, _ -> new ArrayList<>()).add(runFigures);
+      out.accept(row(launcher.label, runFigures));
     }
     out.accept("ratios of the medians of " + runs + " runs");
     var baseline = medians(figures.remove(Launcher.TORCHRUN));
@@ -74,11 +74,11 @@ public record EarlyStepsBench(Testbed testbed, int runs, Consumer<String> out) {
             : testbed.startMuster(workload, launcher == Launcher.ELASTIC)) {
       job.firstStep();
       var steps = job.train(WINDOWS.getLast().last - 1);
-      var found = new ArrayList<>(WINDOWS.stream().map(each -> each.meanMs(steps)).toList());
+      var runFigures = new ArrayList<>(WINDOWS.stream().map(each -> each.meanMs(steps)).toList());
       long endedNs = System.nanoTime();
       job.finish();
-      found.add((System.nanoTime() - endedNs) / 1e9);
-      return found;
+      runFigures.add((System.nanoTime() - endedNs) / 1e9);
+      return runFigures;
     }
   }
 

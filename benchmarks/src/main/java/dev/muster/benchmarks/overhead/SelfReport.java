@@ -14,7 +14,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 
-/** What the files of a run under Muster say about it. */
+/** The figures that Muster's own files give for a run. */
 final class SelfReport {
   private SelfReport() {}
 
@@ -35,7 +35,7 @@ final class SelfReport {
         : "newest snapshot: step " + Collections.max(steps);
   }
 
-  /** The loss of a shard costs up to so many steps. */
+  /** Returns the intervals between snapshots, which bound the steps that a lost shard costs. */
   static String intervals(Job job) throws IOException {
     var chosen =
         Runs.events(job.runFolder()).stream()
@@ -50,15 +50,15 @@ final class SelfReport {
   static String cost(Job job) throws IOException {
     return Runs.result(job.runFolder())
         .map(Result::overhead)
-        .map(own -> {
-          double percent = 100 * own.trainingSeconds() / job.trainedSeconds();
+        .map(overhead -> {
+          double percent = 100 * overhead.trainingSeconds() / job.trainedSeconds();
           return format(
               "self-reported, with the warm-up: %.2f %% of its turns (bookkeeping %.2f,"
                   + " checks %.2f, snapshots %.2f)",
-              percent * own.total(),
-              percent * own.bookkeeping(),
-              percent * own.checks(),
-              percent * own.snapshots());
+              percent * overhead.total(),
+              percent * overhead.bookkeeping(),
+              percent * overhead.checks(),
+              percent * overhead.snapshots());
         })
         .orElse("self-reported: no cost in result.json");
   }

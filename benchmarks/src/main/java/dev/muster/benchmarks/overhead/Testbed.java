@@ -92,7 +92,7 @@ public final class Testbed {
     return new Job(builder, _ -> Memory.of(0));
   }
 
-  /** Starts a job whose memory is all that the host gains, except in this JVM and those jobs. */
+  /** Starts a job, whose memory is the host's growth apart from this JVM and the other jobs. */
   Job start(Contender contender, Workload workload, Job... others)
       throws IOException, InterruptedException {
     var builder = builder(contender, workload);
@@ -109,8 +109,8 @@ public final class Testbed {
   }
 
   /**
-   * Waits until a held job has its spare and is idle, but shorter than any hang detection does.
-   * Returns whether that has happened.
+   * Waits until a paused job has its spare and is idle, but gives up before any hang detection
+   * would fire. Returns whether the job has settled.
    */
   static boolean settle(Contender contender, Job job) throws IOException, InterruptedException {
     // Muster's preload parent catches up a few seconds after the ranks' last import.

@@ -12,10 +12,10 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 
-/** Two hosts that train, one that stands by, and one each for master and bucket. One thread. */
+/** Two hosts that train, a spare host, and one each for master and bucket. Not thread-safe. */
 final class Cluster implements AutoCloseable {
   static final List<String> TRAINING = List.of("a", "b");
-  static final String STANDBY = "c";
+  static final String SPARE = "c";
   static final String MASTER = "d";
   static final String BUCKET = "e";
 
@@ -48,7 +48,7 @@ final class Cluster implements AutoCloseable {
     this.folder = folder;
     hosts = Namespaces.up(5);
     try {
-      for (var host : List.of(TRAINING.getFirst(), TRAINING.getLast(), STANDBY)) {
+      for (var host : List.of(TRAINING.getFirst(), TRAINING.getLast(), SPARE)) {
         hosts.limit(host, link);
       }
     } catch (IOException e) {

@@ -12,13 +12,13 @@ enum Figure {
   DCP_STAGE("DCP staging", Unit.SECONDS),
   DCP_SAVE("DCP save", Unit.SECONDS),
   DCP_LOAD("DCP load", Unit.SECONDS),
-  /** The longest of those that may have had to allocate a buffer. */
+  /** The longest of the snapshots that may have had to allocate a buffer. */
   FIRST_SNAPSHOT("first snapshots", Unit.SECONDS),
   SNAPSHOT("snapshot", Unit.SECONDS),
-  /** Those that go into a buffer for the first time. */
+  /** The copies that go into a buffer for the first time. */
   FIRST_COPY("first copies", Unit.SECONDS),
   COPY("copy to the other host", Unit.SECONDS),
-  /** The slower host's, without the master's round and the commit. */
+  /** The slower host's write, without the messages to and from the master and the commit. */
   DISK_SHARD("shard to disk", Unit.SECONDS),
   DISK_CHECKPOINT("checkpoint to disk", Unit.SECONDS),
   DISK_RESTORE("restore from disk", Unit.SECONDS),

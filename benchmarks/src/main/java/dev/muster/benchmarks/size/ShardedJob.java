@@ -25,8 +25,8 @@ import java.util.function.Predicate;
 import java.util.regex.Pattern;
 
 /**
- * A run of {@code train.py} with one rank on each of two hosts, which trains only as far as it is
- * told. It records the hosts' memory whenever it waits. One thread.
+ * A run of {@code train.py} with one rank on each of two hosts, which trains only up to a given
+ * step. It records the hosts' memory whenever it waits. Not thread-safe.
  */
 final class ShardedJob implements AutoCloseable {
   /** The master names a transfer's step 2 s ahead, so snapshots must be further apart than that. */
@@ -40,7 +40,7 @@ final class ShardedJob implements AutoCloseable {
   private static final Pattern SHARD_WRITTEN =
       Pattern.compile("shard written: step=([0-9]+) .* ms=([0-9]+)");
 
-  /** Longer than a profile takes to reach a node that stands by. */
+  /** Longer than a profile takes to reach a spare node. */
   private static final Duration IDLE = Duration.ofSeconds(3);
 
   private static final Duration IDLE_PATIENCE = Duration.ofSeconds(30);
@@ -57,7 +57,7 @@ final class ShardedJob implements AutoCloseable {
   private Peaks peaks = Peaks.NONE;
   private long lastStep;
 
-  /** The most that any host has used: of {@code /dev/shm}, and together with its processes. */
+  /** The peak memory of any host: in {@code /dev/shm} alone, and together with its processes. */
   record Peaks(long sharedBytes, long allBytes) {
     static final Peaks NONE = new Peaks(0, 0);
   }
@@ -107,7 +107,7 @@ final class ShardedJob implements AutoCloseable {
         .env("MUSTER_TOKEN", folder.resolve("token"));
   }
 
-  /** Returns the name of its node, which is new each time. */
+  /** Returns the name of the agent's node, which is new each time. */
   String startAgent(String host) throws IOException {
     var home = cluster.newFolder(host);
     var node = "node-" + home.getFileName();
@@ -116,14 +116,14 @@ final class ShardedJob implements AutoCloseable {
     return node;
   }
 
-  /** Takes a host's power, and starts the host again without an agent. */
+  /** Powers a host off, and starts the host again without an agent. */
   void lose(String host) throws IOException {
     agentHomes.remove(host);
     cluster.powerOff(host);
     cluster.powerOn(host);
   }
 
-  /** Does the same with all hosts that have an agent, so that only checkpoints remain. */
+  /** Loses all hosts that have an agent, so that only checkpoints remain. */
   void loseAll() throws IOException {
     for (var host : List.copyOf(agentHomes.keySet())) {
       lose(host);
@@ -149,7 +149,7 @@ final class ShardedJob implements AutoCloseable {
     lastStep = 0;
   }
 
-  /** Lets the hosts finish what they do in the background. On a busy machine it gives up. */
+  /** Waits until the hosts have finished their background work; gives up on a busy machine. */
   void awaitIdleCores() throws IOException {
     var machine = ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
     var busyNs = new AtomicLong(System.nanoTime());
@@ -181,7 +181,7 @@ final class ShardedJob implements AutoCloseable {
     return lastStep;
   }
 
-  /** Waits for the spare that a job which recovers in place starts on a host that stands by. */
+  /** Waits for the spare that a job which recovers in place starts on the spare host. */
   void awaitSpare() throws IOException {
     if (inPlace) {
       poll(
@@ -200,7 +200,7 @@ final class ShardedJob implements AutoCloseable {
         .orElseThrow(() -> new IOException("the ranks have made no progress; see " + folder));
   }
 
-  /** Returns empty if none comes in time. */
+  /** Returns empty if no such event comes in time. */
   Optional<Event> await(Duration limit, Predicate<Event> wanted) throws IOException {
     return poll(limit, () -> Runs.events(run).stream().filter(wanted).findFirst());
   }

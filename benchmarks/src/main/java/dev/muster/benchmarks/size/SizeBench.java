@@ -21,7 +21,7 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.Stream;
 
-/** Measures a state of one size, and prints the lines of its {@link Samples}. One thread. */
+/** Measures a state of one size, and prints the lines of its {@link Samples}. Not thread-safe. */
 public final class SizeBench {
   /** A {@code Linear(2048, 2048)} in fp32 with AdamW's two moments. */
   private static final long LAYER_BYTES = 2048L * 2048 * 12;
@@ -44,7 +44,7 @@ public final class SizeBench {
   /**
    * How to measure.
    *
-   * @param muster begins the line of one of its commands
+   * @param muster returns the start of the line for a subcommand of Muster
    * @param rounds how many times each kind of save is measured
    * @param recoveries restores from each storage, and losses of a host
    * @param link a host's rate, as tc writes it
@@ -66,7 +66,7 @@ public final class SizeBench {
   private final int layers;
   private final Consumer<String> out;
 
-  /** Takes the smallest model whose state has at least so many gigabytes. */
+  /** Takes the smallest model whose state has at least {@code stateGb} gigabytes. */
   public SizeBench(Plan plan, double stateGb, Consumer<String> out) {
     this.plan = plan;
     this.layers = (int) Math.ceil(stateGb * 1e9 / LAYER_BYTES);
@@ -148,9 +148,9 @@ public final class SizeBench {
   /** The seconds from each loss until the first step after it, and until the first new one. */
   private record Losses(List<Double> untilRedone, List<Double> untilNew) {}
 
-  /** A host loses its power halfway between two snapshots, while another stands by. */
+  /** A host loses its power halfway between two snapshots, while a spare host waits. */
   private Losses loseHosts(ShardedJob job, Span firstCopied) throws IOException {
-    var victims = List.of(Cluster.TRAINING.getLast(), Cluster.STANDBY);
+    var victims = List.of(Cluster.TRAINING.getLast(), Cluster.SPARE);
     var untilRedone = new ArrayList<Double>();
     var untilNew = new ArrayList<Double>();
     for (int loss = 0; loss < plan.recoveries(); loss++) {
@@ -214,7 +214,7 @@ public final class SizeBench {
     }
   }
 
-  /** Returns its URI once it listens. */
+  /** Returns the bucket's URI once its server listens. */
   private String startBucket(Cluster cluster) throws IOException {
     var home = cluster.newFolder("bucket");
     var server = cluster.start(Cluster.BUCKET, home, bucketScript(cluster, "serve"));
@@ -240,7 +240,7 @@ public final class SizeBench {
             "-Dmuster.master.lease=8s"));
   }
 
-  /** Returns the snapshot of the last one. The first only warms the agents up. */
+  /** Returns the snapshot of the last checkpoint. The first checkpoint only warms the agents up. */
   private Span checkpoints(ShardedJob job, Figure figure) throws IOException {
     var all = transfers(job, STORED, 1 + plan.rounds());
     say(figure, all.stream().skip(1).map(Transfer::seconds).toList());
@@ -278,9 +278,9 @@ public final class SizeBench {
     return all;
   }
 
-  /** Waits for the event of this topic that names the step, or else for that of a later one. */
+  /** Waits for the event of this topic that names the step, or else a later snapshot's step. */
   private Transfer transfer(ShardedJob job, String topic, long firstStep) throws IOException {
-    // Even one connection would have sent it in that time, so Muster has left this snapshot out.
+    // Even one connection sends a snapshot within this limit, so one that is late was skipped.
     var limit = Duration.ofSeconds(90 + shareBytes() / plan.connectionBytesPerSecond());
     for (int unsent = 0; unsent < UNSENT_SNAPSHOTS_MAX; unsent++) {
       long step = unsent == 0 ? firstStep : job.trainToNextSnapshot();

@@ -9,7 +9,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
 
-/** Compares Muster's medians with the devices, with DCP, and with those of a smaller state. */
+/** Compares Muster's medians with the devices, with DCP, and with a smaller state's medians. */
 public final class SizeReport {
   private static final double DEVICE_SHARE_MIN = 0.8;
   private static final double CONNECTIONS_MIN = 8;
@@ -37,7 +37,7 @@ public final class SizeReport {
 
   private SizeReport() {}
 
-  /** Returns the report on these sizes, the smallest first, without what was not measured. */
+  /** Returns the report on these sizes, the smallest first, without unmeasured figures. */
   public static List<String> lines(List<Samples> sizes) {
     var lines = new ArrayList<String>();
     for (var size : sizes) {

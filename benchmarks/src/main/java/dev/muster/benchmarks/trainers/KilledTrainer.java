@@ -27,7 +27,7 @@ public record KilledTrainer(
   private static final Path RECIPES = Path.of("cli/src/test/resources/torchrun/background");
   private static final int CYCLES_MIN = 4;
 
-  /** What a run has shown. */
+  /** The measurements of a run. */
   public record Result(Timeline timeline, List<Recovery> recoveries) {}
 
   /** Muster takes snapshots, and the framework has no checkpoints of its own. */

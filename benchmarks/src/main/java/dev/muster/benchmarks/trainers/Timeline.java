@@ -9,7 +9,7 @@ import java.util.stream.DoubleStream;
 import java.util.stream.IntStream;
 
 /**
- * What one rank's processes have written ({@code timeline.py}). Pure.
+ * The times that one rank's processes have written ({@code timeline.py}). Pure.
  *
  * @param bytes size of the rank's state
  * @param copySeconds duration of each memory copy of that size
@@ -21,7 +21,7 @@ public record Timeline(List<Step> steps, long bytes, List<Double> copySeconds) {
   /**
    * One update.
    *
-   * @param pauseNs between the update before and this step's forward pass
+   * @param pauseNs the time between the previous update and this step's forward pass
    */
   record Step(long number, long pid, long endNs, long pauseNs) {}
 
@@ -64,7 +64,7 @@ public record Timeline(List<Step> steps, long bytes, List<Double> copySeconds) {
     return median(warm(every).stream().mapToDouble(step -> step.pauseNs / 1e9));
   }
 
-  /** Returns the median time of so many steps and one save, with its background work. */
+  /** Returns the median time of {@code every} steps and one save, with its background work. */
   public double cycle(int every) {
     var ends = warm(every).stream().filter(step -> step.number % every == 0).toList();
     return median(

@@ -1,7 +1,7 @@
 """Trainer with ZeRO-2 and 103 million parameters, which times the pause between two steps.
 
 With any argument it saves after its first step. With DLROVER_FOLDER BYTES,BYTES it also times, after training, Trainer's save, a
-memory copy of so many bytes on each rank, and DLRover's Flash Checkpoint.
+memory copy of BYTES bytes on each rank, and DLRover's Flash Checkpoint.
 """
 
 from __future__ import annotations
@@ -78,16 +78,16 @@ def measure_copy(size: int) -> None:
 
 
 def measure_dlrover(packages: str) -> None:
-    """Its FlashCkptTrainer needs transformers 4, so this saves only the engine, which is a little less."""
+    """DLRover's FlashCkptTrainer needs transformers 4, so this saves only the engine, which is a little less."""
     sys.path.append(packages)
-    multiprocessing.set_start_method("fork", force=True)  # from Python 3.14 on, its saver would run this script again
-    os.environ["TORCHELASTIC_RUN_ID"] = f"bench{os.getppid()}"  # it names sockets and memory after this
+    multiprocessing.set_start_method("fork", force=True)  # from Python 3.14 on, DLRover's saver would run this script again
+    os.environ["TORCHELASTIC_RUN_ID"] = f"bench{os.getppid()}"  # DLRover names sockets and memory after this id
     from dlrover.trainer.torch.flash_checkpoint.deepspeed import DeepSpeedCheckpointer, StorageType
 
     folder = os.path.abspath("flash")
     checkpointer = DeepSpeedCheckpointer(trainer.model_wrapped, folder)
     engine, collect = checkpointer._async_save_engine, checkpointer._ckpt_agent.save
-    checkpointer._ckpt_agent.save = lambda state, path, **_: collect(state, path)  # it refuses a keyword of today's DeepSpeed
+    checkpointer._ckpt_agent.save = lambda state, path, **_: collect(state, path)  # DLRover refuses a keyword of current DeepSpeed
 
     def save(step: int) -> None:
         checkpointer.save_checkpoint(folder, step, storage_type=StorageType.MEMORY)
@@ -99,7 +99,7 @@ def measure_dlrover(packages: str) -> None:
         if engine._shm_handler.shared_memory:
             engine._shm_handler.shared_memory.unlink()
         if engine.saver_proc:
-            engine.saver_proc.kill()  # at SIGTERM it would write the state to storage
+            engine.saver_proc.kill()  # at SIGTERM the saver would write the state to storage
             shutil.rmtree(f"/tmp/ckpt_sock/{os.environ['TORCHELASTIC_RUN_ID']}", ignore_errors=True)
 
 

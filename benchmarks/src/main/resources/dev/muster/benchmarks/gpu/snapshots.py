@@ -1,5 +1,5 @@
-"""How long a step waits while its state is saved, beside a plain copy from the device and torch.save:
-snapshots.py MIB ROUNDS FOLDER. One line of JSON: seconds, medians of rounds in which all take turns."""
+"""How long a step waits while its state is saved, compared with a plain copy from the device and torch.save:
+snapshots.py MIB ROUNDS FOLDER. Prints one line of JSON: the median seconds of each method. The methods take turns."""
 
 from __future__ import annotations
 
@@ -45,18 +45,18 @@ def main() -> None:
         shared = Buffers(None).open({"file": path, "offset": 0, "bytes": layout.size, "dataOffset": 0}, layout)[0]
         if gpu:
             shared.register()
-        ways: dict[str, Callable[[], object]] = {
+        methods: dict[str, Callable[[], object]] = {
             "muster": lambda: shared.write(state),
             "copy": copy,
             "torch.save to memory": lambda: torch.save(state, os.path.join(memory, "saved")),
             "torch.save to disk": lambda: torch.save(state, os.path.join(folder, "saved")),
         }
-        for way in ways.values():
-            way()  # takes pages, as the first save of a run does
-        taken: dict[str, list[float]] = {name: [] for name in ways}
+        for method in methods.values():
+            method()  # faults the pages in, as the first save of a run does
+        taken: dict[str, list[float]] = {name: [] for name in methods}
         for _ in range(rounds):
-            for name, way in ways.items():
-                taken[name].append(seconds(way))
+            for name, method in methods.items():
+                taken[name].append(seconds(method))
     os.unlink(os.path.join(folder, "saved"))
     print(json.dumps({name: statistics.median(each) for name, each in taken.items()}))
 

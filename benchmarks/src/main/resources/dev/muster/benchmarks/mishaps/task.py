@@ -47,7 +47,7 @@ class Optimizer(torch.optim.AdamW):
 
 
 class Schedule(torch.optim.lr_scheduler.ExponentialLR):
-    """Does the same at the levels that copy an optimizer's tensors without calling it."""
+    """Reports saves and resumes at the levels that copy an optimizer's tensors without calling the optimizer."""
 
     def state_dict(self) -> dict[str, Any]:
         probe.at("SAVE", self.last_epoch)

@@ -1,4 +1,4 @@
-"""references.py RANK LAYERS ROUNDS FOLDER SECTION...: what the devices and torch.distributed.checkpoint take for the state of train.py.
+"""references.py RANK LAYERS ROUNDS FOLDER SECTION...: times the devices and torch.distributed.checkpoint with the state of train.py.
 
 It runs without Muster on the hosts a and b, which work at the same time. Each setting is tried once, and the fastest is then timed
 ROUNDS times. Rank 0 prints the name of a `Figure`, the seconds, a semicolon and that setting.
@@ -45,7 +45,7 @@ def timed(work: Work, prepare: Work) -> float:
     prepare()
     dist.barrier()
     began = time.perf_counter()
-    result = work()  # freeing it is no part of the work
+    result = work()  # freeing the result is no part of the work
     slowest = torch.tensor(time.perf_counter() - began)
     dist.all_reduce(slowest, dist.ReduceOp.MAX)
     del result
@@ -99,12 +99,12 @@ def connect() -> socket.socket:
 def exchange(link: socket.socket, source: mmap.mmap, target: mmap.mmap) -> None:
     sender = threading.Thread(target=link.sendall, args=(source,))
     sender.start()
-    rest = memoryview(target)
-    while rest:
-        count = link.recv_into(rest)
+    unfilled = memoryview(target)
+    while unfilled:
+        count = link.recv_into(unfilled)
         if not count:
             raise ConnectionError("the other host has closed the link")
-        rest = rest[count:]
+        unfilled = unfilled[count:]
     sender.join()
 
 
@@ -153,7 +153,7 @@ def devices() -> None:
 
 
 def built(layers: int) -> tuple[torch.nn.Module, torch.optim.Optimizer]:
-    """As in train.py."""
+    """Returns the model and the optimizer of train.py."""
     with torch.device("meta"):
         model = torch.nn.Sequential(*(torch.nn.Linear(WIDTH, WIDTH, bias=False) for _ in range(layers)))
     fully_shard(model, mesh=init_device_mesh("cpu", (2,)))
@@ -196,7 +196,7 @@ def saves() -> None:
 
 
 def load() -> None:
-    """In a new process. Like `run.restore`, it includes the creation of the optimizer's state."""
+    """Runs in a new process. Like `run.restore`, the timed load includes the creation of the optimizer's state."""
 
     def restore() -> None:
         state = state_of(*trained)

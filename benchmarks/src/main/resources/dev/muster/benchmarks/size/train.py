@@ -85,7 +85,7 @@ def in_place(run: Any) -> None:
 
 
 def from_memory() -> None:
-    """The loop's variables return with the snapshot, so only the environment tells a new process."""
+    """The loop's variables return with the snapshot, so only the environment shows whether this process is new."""
     dist.init_process_group("gloo")
     _model, optimizer = set_up(is_new=True)
     began_ns, state = time.time_ns(), 0

@@ -19,20 +19,20 @@ import java.util.Set;
 import java.util.function.Supplier;
 
 /**
- * One run of the campaign. It repeats the user's line until that succeeds or an oracle objects, and
+ * One run of the campaign. It repeats the user's line until the line succeeds or an oracle objects, and
  * causes each mishap while a rank waits in the probe. One lock orders all facts.
  */
-final class Trial {
-  /** Enough for checkpoints to be written and deleted while the script trains. */
+final class MishapRun {
+  /** A step takes long enough for checkpoints to be written and deleted while the script trains. */
   private static final Duration STEP_WORK = Duration.ofMillis(80);
 
-  /** Outside the loop, a script works for so long after a signal, which would otherwise miss it. */
+  /** Outside the loop, a script works this long after a signal, so that it cannot end first. */
   private static final Duration OTHER_WORK = Duration.ofSeconds(2);
 
   private static final Duration LEASE = Duration.ofSeconds(4);
   private static final Duration SUSPENSION = LEASE.plusSeconds(2);
 
-  /** An outage ends after so many steps, so much time, or with the start that it has met. */
+  /** An outage ends after these steps, after {@link #OUTAGE_MAX}, or when the launcher ends. */
   private static final int OUTAGE_STEPS = 12;
 
   private static final Duration OUTAGE_MAX = Duration.ofSeconds(15);
@@ -56,9 +56,9 @@ final class Trial {
   private boolean isOver;
   private long stepsBegun;
   private Instant lastCall;
-  private Exception failure; // of the campaign itself, on a thread of the probe
+  private Exception failure; // the campaign's own error, on a thread of the probe
 
-  Trial(Plan plan, JobFiles files, Supplier<Launch> musterRun) {
+  MishapRun(Plan plan, JobFiles files, Supplier<Launch> musterRun) {
     this.plan = plan;
     this.files = files;
     this.musterRun = musterRun;
@@ -176,7 +176,7 @@ final class Trial {
       endOutages(false);
     }
     var action = Action.CONTINUE;
-    // All that are left happen after the loop, but a rank dies only once.
+    // All pending mishaps happen after the loop, but a rank dies only once.
     while (action == Action.CONTINUE && isDue(phase, rank, step)) {
       witness.look(host);
       action = strike(new Mishap(pending.remove().kind(), phase, step, rank));
@@ -276,7 +276,7 @@ final class Trial {
       host.free(mount(kind));
     }
     if (kind == Kind.SHM_ABSENT) {
-      witness.loseSnapshots(host); // Training may have had to resume without them.
+      witness.loseSnapshots(host); // Training may have had to resume without snapshots.
     }
     outages.remove(kind);
     witness.add(new Fact.Mended(kind));
