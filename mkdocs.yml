@@ -37,6 +37,7 @@ nav:
   - Start:
       - docs/getting-started.md
       - docs/how-recovery-works.md
+      - docs/guarantees.md
       - docs/guides/install.md
       - docs/support.md
       - docs/performance.md
