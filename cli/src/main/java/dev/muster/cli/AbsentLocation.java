@@ -16,13 +16,13 @@ import java.util.function.Consumer;
 
 /**
  * Keeps a named run from beginning again in a location that is not mounted. Such a location looks
- * like one that was deleted, so the user has to say that the run is to start over.
+ * like a deleted one, so the user has to confirm that the run is to start over.
  *
  * @param home {@code runs/NAME}
  */
 record AbsentLocation(RunPointer pointer, Path home) {
   private static final Duration PAUSE = Duration.ofSeconds(1);
-  private static final int LOOKS = 30;
+  private static final int POLLS_MAX = 30;
 
   /** Returns whether this host has saved a state of a run of which the location shows no trace. */
   boolean isAbsent() throws IOException {
@@ -33,7 +33,7 @@ record AbsentLocation(RunPointer pointer, Path home) {
         && !hasAgent();
   }
 
-  /** A run that lives restores its files, and has a refusal of its own. */
+  /** A running run restores its files itself, and a second start gets another refusal. */
   private boolean hasAgent() throws IOException {
     for (var node : pointer.nodeFolders(home)) {
       if (DeletedRun.hasAgent(node)) {
@@ -57,14 +57,14 @@ record AbsentLocation(RunPointer pointer, Path home) {
         .isPresent();
   }
 
-  /** Waits for a mount that is late, and throws the {@link #refusal} if it does not come. */
+  /** Waits for a mount that is late, and throws the {@link #refusal} if none appears. */
   void await(Consumer<String> say) throws IOException, InterruptedException {
-    for (int look = 0; isAbsent(); look++) {
-      if (look == LOOKS) {
+    for (int poll = 0; isAbsent(); poll++) {
+      if (poll == POLLS_MAX) {
         throw refusal();
       }
-      if (look == 0) {
-        say.accept("waiting %d s for the run's checkpoints: %s".formatted(LOOKS, advice()));
+      if (poll == 0) {
+        say.accept("waiting %d s for the run's checkpoints: %s".formatted(POLLS_MAX, advice()));
       }
       Thread.sleep(PAUSE);
     }

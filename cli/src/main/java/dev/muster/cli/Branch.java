@@ -27,7 +27,7 @@ import picocli.CommandLine.Option;
  * the line, which all nodes run at once and a scheduler repeats.
  */
 final class Branch {
-  /** In the new run's location, written last: the step, and the value of the flag. */
+  /** The file in the new run's location with the step and the flag's value. It is written last. */
   private static final String FILE = "origin";
 
   /** As in Python's {@code muster._recovery.branch}. */
@@ -49,7 +49,7 @@ final class Branch {
     return Origin.find(from);
   }
 
-  /** Gives a run that has not begun its first checkpoint, and does nothing for any other. */
+  /** Gives a run that has not begun its first checkpoint, and leaves any other run alone. */
   void begin(RunPointer run, RendezvousStore store, Secret ofRun, Consumer<String> say)
       throws IOException, InterruptedException {
     if (isNeeded(run, store)) {
@@ -109,20 +109,20 @@ final class Branch {
     return true;
   }
 
-  /** An interrupted start may have left the copy. Any other checkpoint there is somebody's work. */
+  /** An interrupted start may have left the copy. Any other checkpoint there is refused. */
   private static boolean hasCopy(Origin origin, RunPointer run, Catalog target) throws IOException {
-    var found = target.manifests(1).readable();
-    if (found.stream()
+    var manifests = target.manifests(1).readable();
+    if (manifests.stream()
         .anyMatch(each -> !each.run().equals(run.name()) || !origin.isOriginalOf(each))) {
       throw UserError.usage(
           ("nothing was started, because %s has a checkpoint of step %d, which --from does"
                   + " not name; choose an empty location")
-              .formatted(run.place(), found.getFirst().step()));
+              .formatted(run.place(), manifests.getFirst().step()));
     }
-    return !found.isEmpty();
+    return !manifests.isEmpty();
   }
 
-  /** Tells a node's ranks which step is another run's, whose folders they must leave alone. */
+  /** Notes for the ranks which step came from another run, whose folders they must leave alone. */
   static void tellRanks(RunFolder folder, RendezvousStore store) throws IOException {
     var origin = stored(store);
     if (origin.isPresent()) {

@@ -28,7 +28,7 @@ import java.util.stream.Collectors;
  * succeeded, whose name may have been used again by mistake.
  */
 record ChangedLine(JobInputs inputs, Consumer<String> say) {
-  /** The arguments of the newest line that has changed those of a run without a name. */
+  /** The file with the arguments of the newest line that has changed an unnamed run's arguments. */
   private static final String LAST_LINE = "line-arguments.json";
 
   /** Returns the record of a named run, with the line's job if the run can take that job. */
@@ -84,7 +84,7 @@ record ChangedLine(JobInputs inputs, Consumer<String> say) {
     files.write(LAST_LINE, RunJson.bytes(arguments));
   }
 
-  /** Returns the words after the job's script, module or class; none if that place is not known. */
+  /** Returns the words after the job's script, module or class; none if that word is not found. */
   static List<String> argumentsOf(JobSpec job) {
     var command = job.worker().command();
     int first = Revision.firstArgument(command);

@@ -19,8 +19,8 @@ final class CheckpointTrust {
   private CheckpointTrust() {}
 
   /**
-   * Signs the checkpoints of an unnamed run that an earlier release has stored. It happens once:
-   * the mark is in the run folder, out of reach of those who can write only checkpoints.
+   * Signs the checkpoints of an unnamed run that an earlier release has stored. The mark that this
+   * has happened is in the run folder, out of reach of users who can write only checkpoints.
    */
   static void upgrade(RunFolder folder) throws IOException {
     GitIgnore.all(folder.root());
@@ -30,7 +30,7 @@ final class CheckpointTrust {
     }
   }
 
-  /** Returns the signer of an unnamed run's checkpoints, or of those in an agent's folder. */
+  /** Returns the signer of an unnamed run's checkpoints, or of an agent folder's checkpoints. */
   static Adoption adoption(RunFolder folder) throws IOException {
     var place =
         Files.exists(folder.job()) ? CheckpointFolder.ofRun(folder) : "" + folder.checkpoints();

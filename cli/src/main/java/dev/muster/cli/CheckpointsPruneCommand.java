@@ -74,7 +74,7 @@ final class CheckpointsPruneCommand implements Callable<Integer> {
         return ExitCodes.SUCCESS;
       }
       if (!yes) {
-        requireStopped(run); // the question may have stood for hours
+        requireStopped(run); // the prompt may have waited for hours
       }
       for (var each : deletions.stream().filter(one -> one.action() != null).toList()) {
         each.action().run(out::println);

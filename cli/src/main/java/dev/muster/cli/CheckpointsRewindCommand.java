@@ -101,11 +101,11 @@ final class CheckpointsRewindCommand implements Callable<Integer> {
                       step, steps, aside.isEmpty() ? "" : ", with --set-aside one of " + aside)
               + " 0 to start over");
     }
-    var found = catalog.verify(step, Verification.Depth.SIZES);
-    if (!found.valid()) {
+    var verification = catalog.verify(step, Verification.Depth.SIZES);
+    if (!verification.valid()) {
       throw UserError.usage(
           "nothing was changed, because the checkpoint of step %d is damaged: %s; the run has %s"
-              .formatted(step, found.reason(), steps));
+              .formatted(step, verification.reason(), steps));
     }
   }
 

@@ -11,7 +11,7 @@ import java.util.Optional;
 import java.util.regex.Pattern;
 import picocli.CommandLine.Option;
 
-/** The flags of {@code muster plan} that say on what a model is to train. */
+/** The flags of {@code muster plan} that name the hardware to train on. */
 final class ClusterFlags {
   private static final Pattern NUMBER = Pattern.compile("[1-9]\\d{0,6}");
   private static final Pattern MEASURED = Pattern.compile("([1-9]\\d{0,6})\\s*[xX×]\\s*(.+)");
@@ -38,12 +38,12 @@ final class ClusterFlags {
               + " they time-share.")
   private Integer workers;
 
-  /** Whether the user says anything. */
+  /** Returns whether the user has named hardware. */
   boolean given() {
     return gpus != null || file != null;
   }
 
-  /** The file that is named, by either flag. */
+  /** Reads the cluster file that {@code --cluster} or {@code --gpus} names. */
   Optional<MeasuredCluster> measured() throws IOException {
     if (file != null) {
       return Optional.of(read(file));
@@ -55,9 +55,9 @@ final class ClusterFlags {
   }
 
   /**
-   * What to plan for.
+   * Returns the cluster to plan for.
    *
-   * @throws IllegalArgumentException the flags do not say it
+   * @throws IllegalArgumentException the flags name no valid cluster
    */
   Cluster on() throws IOException {
     var measured = measured();
@@ -91,12 +91,12 @@ final class ClusterFlags {
     return Integer.parseInt(number);
   }
 
-  /** A number alone; null: none. */
+  /** Returns the number in {@code --gpus}; null without that flag. */
   Integer ranks() {
     return gpus == null ? null : number();
   }
 
-  /** As the user wrote it. */
+  /** Returns {@code --gpus} as the user wrote it, or else the name of the given cluster. */
   String text(Cluster otherwise) {
     return gpus == null ? otherwise.toString() : gpus;
   }

@@ -43,7 +43,7 @@ import picocli.CommandLine.Spec;
     },
     footer = {"", "Examples:", "  muster console", "  muster console llama"})
 final class ConsoleCommand implements Callable<Integer> {
-  private static final String DOOR = "console.html";
+  private static final String REDIRECT_PAGE = "console.html";
   private static final long POLL_NS = TimeUnit.SECONDS.toNanos(2);
 
   @Mixin private HelpOption help;
@@ -97,7 +97,7 @@ final class ConsoleCommand implements Callable<Integer> {
       throw UserError.usage(
           "cannot listen: port=%d cause=%s; choose another --port".formatted(port, e.getMessage()));
     } finally {
-      Files.deleteIfExists(temporary.resolve(DOOR));
+      Files.deleteIfExists(temporary.resolve(REDIRECT_PAGE));
       Files.delete(temporary);
     }
   }
@@ -109,15 +109,15 @@ final class ConsoleCommand implements Callable<Integer> {
           "from your own machine: ssh -L %d:127.0.0.1:%d …, then open the same address"
               .formatted(where.port(), where.port()));
     }
-    browse(door(folder, where.url()));
+    browse(redirectPage(folder, where.url()));
   }
 
-  /** Other users see what a process is started with, so the address is in a file. */
-  private static Path door(Path folder, String url) throws IOException {
-    var door = folder.resolve(DOOR);
+  /** Other users can see the browser's arguments, so the secret address is passed in a file. */
+  private static Path redirectPage(Path folder, String url) throws IOException {
+    var redirectPage = folder.resolve(REDIRECT_PAGE);
     RunFiles.writeText(
-        door, "<!doctype html><meta http-equiv=\"refresh\" content=\"0;url=" + url + "\">\n");
-    return door;
+        redirectPage, "<!doctype html><meta http-equiv=\"refresh\" content=\"0;url=" + url + "\">\n");
+    return redirectPage;
   }
 
   private static Path report(FoundRun found)
@@ -134,7 +134,7 @@ final class ConsoleCommand implements Callable<Integer> {
     return report(folder.get());
   }
 
-  /** That of its end, or one made of what a run without a master has left. */
+  /** Returns the final report, or else writes one from the files of a run without a master. */
   private static Path report(RunFolder folder)
       throws IOException, JobSpecException, InterruptedException {
     boolean ended = RunFiles.read(folder.result(), Result.class).isPresent();

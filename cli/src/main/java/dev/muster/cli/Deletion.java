@@ -13,23 +13,23 @@ import java.util.Optional;
 import java.util.function.Consumer;
 
 /**
- * One line of what {@code muster checkpoints prune} shows, and what the command then does. The
- * newest checkpoint goes last, so an interrupted command leaves a run that resumes.
+ * One line that {@code muster checkpoints prune} prints, and the deletion that it announces. The
+ * newest checkpoint is deleted last, so an interrupted command leaves a run that resumes.
  *
- * @param action null for a line about something that stays
+ * @param action null for a line about files that stay
  */
 record Deletion(String text, Action action) {
-  /** Deletes something; may be repeated. */
+  /** Deletes the line's files; may be repeated. */
   interface Action {
     void run(Consumer<String> say) throws IOException;
   }
 
   /** Returns the deletion of the checkpoints that were set aside, and are not marked to keep. */
   static List<Deletion> ofSetAside(CheckpointFolder folder) throws IOException {
-    var found = new Catalog(folder.storage()).listSetAside();
-    var kept = found.stream().filter(each -> each.mark() == Mark.USER).map(SetAside::step).toList();
+    var setAsideCheckpoints = new Catalog(folder.storage()).listSetAside();
+    var kept = setAsideCheckpoints.stream().filter(each -> each.mark() == Mark.USER).map(SetAside::step).toList();
     var deletion =
-        setAside(folder, found.stream().filter(each -> each.mark() != Mark.USER).toList());
+        setAside(folder, setAsideCheckpoints.stream().filter(each -> each.mark() != Mark.USER).toList());
     return kept.isEmpty()
         ? List.of(deletion)
         : List.of(deletion, new Deletion("set aside, and marked to keep: steps " + kept, null));
@@ -48,7 +48,7 @@ record Deletion(String text, Action action) {
     return List.of(checkpoints(folder, older.toList()), new Deletion("kept: steps " + kept, null));
   }
 
-  /** Returns the deletion of all that Muster has of a run. */
+  /** Returns the deletions of a run's checkpoints and of Muster's other files for it. */
   static List<Deletion> ofRun(CheckpointFolder folder, Optional<StoppedRun> run)
       throws IOException {
     var catalog = new Catalog(folder.storage());

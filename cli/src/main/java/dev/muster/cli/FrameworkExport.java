@@ -13,8 +13,8 @@ import java.nio.file.StandardCopyOption;
 
 /**
  * Writes the checkpoint from which a framework resumes without Muster. Such a checkpoint consists
- * of PyTorch's pickles, so Python's {@code muster._leaving} makes it of what this class has
- * unpacked.
+ * of PyTorch's pickles, so Python's {@code muster._leaving} builds it from the tensors and files
+ * that this class has unpacked.
  */
 final class FrameworkExport {
   private static final int REFUSED = 3; // as in muster._leaving
@@ -49,7 +49,7 @@ final class FrameworkExport {
     }
   }
 
-  /** Refuses by the names alone, before gigabytes are read. */
+  /** Refuses by the tensors' names alone, before gigabytes are read. */
   static void requireConvertible(CheckpointReader checkpoint) throws IOException {
     var paths = new SavedFiles(checkpoint).tensors().keySet();
     if (!SavedFiles.areIn(checkpoint)

@@ -6,19 +6,19 @@ import java.util.function.Consumer;
 
 /** Lets a resume wait for a file system that is full for a moment, instead of failing. */
 final class FullFileSystem {
-  /** Enough for the files with which a node joins its run. */
+  /** Enough space for the files with which a node joins its run. */
   private static final long NEEDED_BYTES = 64 << 10;
 
   private static final Duration PAUSE = Duration.ofSeconds(1);
-  private static final int LOOKS = 30;
+  private static final int POLLS_MAX = 30;
 
   private FullFileSystem() {}
 
-  /** Returns when the folder has room or the time is over; the write that fails then says why. */
+  /** Returns when the folder has room or the time is over; a write then reports the full disk. */
   static void await(Path folder, Consumer<String> say) throws InterruptedException {
-    for (int look = 0; look < LOOKS && isFull(folder); look++) {
-      if (look == 0) {
-        say.accept("waiting up to %d s for free space in %s".formatted(LOOKS, folder));
+    for (int poll = 0; poll < POLLS_MAX && isFull(folder); poll++) {
+      if (poll == 0) {
+        say.accept("waiting up to %d s for free space in %s".formatted(POLLS_MAX, folder));
       }
       Thread.sleep(PAUSE);
     }

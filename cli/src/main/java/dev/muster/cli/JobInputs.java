@@ -44,7 +44,7 @@ final class JobInputs {
     return accepts;
   }
 
-  /** Tells the ranks of this start about the flag, and removes what an earlier start has left. */
+  /** Tells the ranks of this start about the flag, and removes an earlier start's digests. */
   void prepare(RunFolder folder) {
     try {
       var flag = folder.root().resolve(FLAG);
@@ -80,7 +80,7 @@ final class JobInputs {
     }
   }
 
-  /** Copies them to where they outlive this node. */
+  /** Copies the digests to the run's storage, where they outlive this node. */
   static void publish(RunFolder folder, RendezvousStore store) throws IOException {
     var left = left(folder);
     if (!left.isEmpty()) {
@@ -88,7 +88,7 @@ final class JobInputs {
     }
   }
 
-  /** Returns what {@link #publish} has stored; empty for a run of an earlier release. */
+  /** Returns the digests that {@link #publish} has stored; empty for a run of an earlier release. */
   static String stored(RendezvousStore store) throws IOException {
     return store.kept(STORED).map(bytes -> new String(bytes, US_ASCII)).orElse("");
   }
@@ -96,7 +96,7 @@ final class JobInputs {
   /**
    * Returns the names of the files that differ from their digests, in words; nothing if none does.
    *
-   * @param secret of the run
+   * @param secret the run's secret
    */
   static Optional<String> changes(String digests, Secret secret, JobFile job)
       throws IOException, InterruptedException {

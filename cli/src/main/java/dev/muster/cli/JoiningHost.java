@@ -17,22 +17,22 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 
-/** A host on its way into a run: waits for the master, shows its token, makes its folder. */
+/** Joins a host to a run: waits for the master, presents the token, and creates the folder. */
 final class JoiningHost {
   private static final long PAUSE_NS = TimeUnit.MILLISECONDS.toNanos(500);
 
   private JoiningHost() {}
 
   /**
-   * Asks until the master is there, or one of several.
+   * Asks the masters in turn until one answers.
    *
-   * @param say gets a line when it has to wait
-   * @throws UserError the master refuses, or does not come for so many minutes
+   * @param say gets a line when the host has to wait
+   * @throws UserError the master refuses, or does not answer within {@code minutes}
    */
   static HostEnrollment join(
       List<HostPort> masters, Token token, int minutes, Consumer<String> say) {
     long sinceNs = System.nanoTime();
-    String told = "";
+    String printedReason = "";
     for (int next = 0; ; next++) {
       var master = masters.get(next % masters.size());
       try {
@@ -42,8 +42,8 @@ final class JoiningHost {
             "cannot join: master=" + master.text() + " reason=" + refused.getMessage());
       } catch (IOException notYet) {
         var reason = String.valueOf(notYet.getMessage());
-        if (!reason.equals(told)) {
-          told = reason;
+        if (!reason.equals(printedReason)) {
+          printedReason = reason;
           say.accept("waiting for the master: address=" + master.text() + " reason=" + reason);
         }
         if (System.nanoTime() - sinceNs > TimeUnit.MINUTES.toNanos(minutes)) {
@@ -83,10 +83,10 @@ final class JoiningHost {
 
   /** Returns the credentials of a host that has joined; the masters renew its certificate. */
   static Credentials credentials(HostEnrollment joining, List<HostPort> masters) {
-    return new Credentials(joining.own(), former -> again(former, masters));
+    return new Credentials(joining.own(), former -> renewed(former, masters));
   }
 
-  private static Identity again(Identity former, List<HostPort> masters) throws IOException {
+  private static Identity renewed(Identity former, List<HostPort> masters) throws IOException {
     var unreached = new IOException("no master issued a certificate");
     for (var master : masters) {
       try {

@@ -42,7 +42,7 @@ final class MeshSetting {
   /**
    * Returns the text that a new job stores: the user's own, unless a convention applies.
    *
-   * @throws UserError it cannot be read
+   * @throws UserError the text is not a valid mesh
    */
   static String stored(String text, int workers) {
     try {
@@ -53,7 +53,7 @@ final class MeshSetting {
     }
   }
 
-  /** Programs name axes as they like, so a plain list is never refused. The master reports them. */
+  /** Programs choose their axes' names, so no plain list is refused. The master reports the axes. */
   private static Mesh read(String text) {
     if (!Mesh.isLiteral(text)) {
       return Mesh.typed(text);
@@ -65,7 +65,7 @@ final class MeshSetting {
     }
   }
 
-  /** Scripts get the names and sizes, and the axes of the model if their names do not tell. */
+  /** Scripts get the names and sizes, and the model's axes if the names do not imply them. */
   private static Map<String, String> variables(String stored) {
     if (!stored.contains("(")) {
       return Map.of(Mesh.VARIABLE, stored);
@@ -92,11 +92,11 @@ final class MeshSetting {
 
   /** Returns the changes of a resumed run without the keys that only repeat its mesh. */
   static Map<String, String> withoutRepeated(Map<String, String> changes, JobSpec run) {
-    var rest = new LinkedHashMap<>(changes);
+    var remaining = new LinkedHashMap<>(changes);
     if (same(changes.get(KEY), run.worker().settings().get(Mesh.SETTING))) {
-      rest.remove(ENVIRONMENT + Mesh.VARIABLE, rest.remove(KEY));
+      remaining.remove(ENVIRONMENT + Mesh.VARIABLE, remaining.remove(KEY));
     }
-    return rest;
+    return remaining;
   }
 
   /** Returns the job of a line with the mesh of this run, if the line names that mesh. */

@@ -12,12 +12,12 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Spec;
 
-/** {@code --name}, and what a scheduler says in its place. */
+/** {@code --name}, and the name that a scheduler's job gives in its place. */
 final class NameFlags {
   /** Flags for runs whose nodes or folder are given by hand. */
   private static final List<String> CONTRADICTING = List.of("--resume", "--agents", "--apart");
 
-  /** Without {@code --name}, a line with one of these means the same under a scheduler. */
+  /** Without {@code --name}, a line with one of these flags ignores the scheduler. */
   private static final List<String> SELF_CONTAINED =
       List.of(
           "--standalone", "--master-addr", "--rdzv-endpoint", "--listen", "--run-dir", "--auto");
@@ -50,9 +50,9 @@ final class NameFlags {
    */
   Optional<Named> named(Map<String, String> environment, boolean several) {
     if (name == null) {
-      boolean own =
+      boolean ignoresScheduler =
           CONTRADICTING.stream().anyMatch(this::has) || SELF_CONTAINED.stream().anyMatch(this::has);
-      return own
+      return ignoresScheduler
           ? Optional.empty()
           : Allocation.of(environment)
               .filter(found -> found.nodes() > 1 || !has("--workers"))

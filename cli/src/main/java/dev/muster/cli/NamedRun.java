@@ -40,11 +40,11 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 
 /**
- * {@code muster run --name} on one node: checks the line against the run that storage knows, and
+ * {@code muster run --name} on one node: checks the line against the run's record in storage, and
  * hands the node to its {@link NodeSupervisor}.
  *
  * @param home {@code runs/NAME}
- * @param job as this node's line describes it, with a checkpoint location
+ * @param job the job as this node's line describes it, with a checkpoint location
  * @param restarts restarts allowed for the master, and for the agent, within five minutes
  */
 record NamedRun(
@@ -85,9 +85,9 @@ record NamedRun(
     } catch (IOException e) {
       throw unusable(store, e, !isDefinite(e));
     }
-    var own = withMeshOf(record);
-    if (!own.job.equals(job)) {
-      return own.run(data, joined);
+    var withRunMesh = withMeshOf(record);
+    if (!withRunMesh.job.equals(job)) {
+      return withRunMesh.run(data, joined);
     }
     var folder = new AtomicReference<RunFolder>();
     NodeSupervisor supervisor;
@@ -201,16 +201,16 @@ record NamedRun(
       }
       var token = RunToken.peek(store, setting.expected().several() ? null : home);
       var record = Optional.ofNullable(store.isEmpty() ? null : token.peekRecord(store, name));
-      var own = withMeshOf(record);
+      var withRunMesh = withMeshOf(record);
       if (branch.isNeeded(pointer, store)) {
-        own.requireOwn(pointer, record);
+        withRunMesh.requireOwn(pointer, record);
         return "would begin %s after step %d".formatted(name, branch.origin().manifest().step());
       }
-      var change = record.flatMap(run -> JobIdentity.change(run.job(), own.job.spec()));
+      var change = record.flatMap(run -> JobIdentity.change(run.job(), withRunMesh.job.spec()));
       if (change.filter(found -> found.isOfArguments() || inputs.accepts()).isPresent()) {
         return "would resume %s with a change: %s".formatted(name, change.get().text());
       }
-      own.requireOwn(pointer, record);
+      withRunMesh.requireOwn(pointer, record);
       return record.map(RunRecord::outcome).filter(ended -> ended.succeeded()).isPresent()
           ? name
               + " has already succeeded, so the line would start nothing unless the job has changed"
@@ -229,10 +229,10 @@ record NamedRun(
     return e instanceof AccessDeniedException || e instanceof NotDirectoryException;
   }
 
-  /** A scheduler repeats exit code 75 without end, so only what may pass gets it. */
-  private UserError unusable(RendezvousStore store, IOException cause, boolean mayPass) {
+  /** A scheduler repeats exit code 75 without end, so only a transient error gets it. */
+  private UserError unusable(RendezvousStore store, IOException cause, boolean mayBeTransient) {
     var message = "cannot use the run's storage: place=%s cause=%s".formatted(store.place(), cause);
-    return mayPass && setting.retries() ? UserError.requeue(message) : UserError.usage(message);
+    return mayBeTransient && setting.retries() ? UserError.requeue(message) : UserError.usage(message);
   }
 
   /** Refuses a line whose name, checkpoint location or job belongs to another run. */
@@ -278,7 +278,7 @@ record NamedRun(
   }
 
   /**
-   * That run would write its checkpoints to the new run's location. The record is read again
+   * Refuses a start while a deleted run still has an agent, which would write its checkpoints to the new run's location. The record is read again
    * because another node on this host may just have begun the run.
    */
   private void refuseBesideDeletedRun(RunPointer pointer) throws IOException {

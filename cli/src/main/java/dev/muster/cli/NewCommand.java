@@ -31,7 +31,7 @@ import picocli.CommandLine.Spec;
       "  muster new my-trainer && cd my-trainer && mvn package && muster run --class my.Trainer"
     })
 final class NewCommand implements Callable<Integer> {
-  /** What the project's classes call by these names. */
+  /** The names of types that the generated classes use. */
   private static final Set<String> TAKEN =
       Set.of(
           "Arena",
@@ -134,7 +134,7 @@ final class NewCommand implements Callable<Integer> {
     return words;
   }
 
-  /** A word that Java keeps for itself, or a number, gets a line before it. */
+  /** A reserved word of Java, or a number, gets a leading underscore. */
   private static String packageOf(String word) {
     var lower = word.toLowerCase(Locale.ROOT);
     return SourceVersion.isName(lower) && !lower.equals("java") ? lower : "_" + lower;

@@ -13,7 +13,7 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Where a node of a named run finds itself, by its flags and its scheduler.
+ * The name, address and peers of a node of a named run, from its flags and its scheduler.
  *
  * @param listen null if the line names no address
  * @param alone whether the line rules out other nodes, unless it asks for several
@@ -29,7 +29,7 @@ record NodeSetting(
   /** Set by a launcher to a text that is the same on all nodes, and new for each submission. */
   private static final String LAUNCH = "MUSTER_LAUNCH";
 
-  /** The same in a job and in those that its run requests, so that a late one resumes nothing. */
+  /** Equal in a job and in the jobs that its run requests, so that a late job resumes nothing. */
   private static final String SLURM_LAUNCH = "MUSTER_SLURM_LAUNCH";
 
   private static final long TOGETHER_NS = TimeUnit.SECONDS.toNanos(60);
@@ -67,8 +67,8 @@ record NodeSetting(
   }
 
   /**
-   * Returns what to expect of other nodes. Under Slurm or ssh they come at once, so no node begins
-   * the run before it has seen another. Elsewhere they may take long, and only node 0 may begin
+   * Returns what to expect of other nodes. Under Slurm or ssh all nodes start at once, so no node
+   * begins the run before it has seen another. Elsewhere nodes may start far apart, and only node 0 may begin
    * alone.
    */
   Applicant.Expected expected() {

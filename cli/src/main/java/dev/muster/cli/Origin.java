@@ -12,7 +12,7 @@ import java.util.regex.Pattern;
 /**
  * The checkpoint that {@code --from} names.
  *
- * @param manifest of a checkpoint whose files have the right sizes
+ * @param manifest the checkpoint's manifest, against which its files' sizes were checked
  */
 record Origin(CheckpointFolder folder, Manifest manifest) {
   private static final Pattern WITH_STEP =
@@ -32,10 +32,10 @@ record Origin(CheckpointFolder folder, Manifest manifest) {
       var folder = CheckpointFolder.find(Objects.requireNonNullElse(where, "./"));
       long step = hasStep ? Long.parseLong(parts.group(3)) : newest(folder);
       folder.requireComplete(step);
-      var found = new Catalog(folder.storage()).verify(step, Verification.Depth.SIZES);
-      if (!found.valid()) {
+      var verification = new Catalog(folder.storage()).verify(step, Verification.Depth.SIZES);
+      if (!verification.valid()) {
         throw UserError.failed(
-            "the checkpoint of step %d is damaged: %s".formatted(step, found.reason()));
+            "the checkpoint of step %d is damaged: %s".formatted(step, verification.reason()));
       }
       var manifest = CheckpointReader.manifest(folder.storage(), step);
       CheckpointTrust.requireSigned(folder, manifest);

@@ -66,13 +66,13 @@ import picocli.CommandLine.Spec;
       "  muster plan --run latest --without n3        # or --gpus 128, --interconnect 2x"
     })
 final class PlanCommand implements Callable<Integer> {
-  private static final double DISTURBED = 1.5; // cores alone are not as uneven
-  private static final int SHOWN = 10;
+  private static final double DISTURBED_SLOWDOWN = 1.5; // idle cores are not this uneven
+  private static final int LAYOUTS_SHOWN = 10;
 
   private static final int BATCH = 1024;
   private static final int SEQUENCE = 8192;
   private static final int FINE_TUNE_SEQUENCE = 2048;
-  private static final double BUSY = 1.5;
+  private static final double BUSY_SLOWDOWN = 1.5;
 
   @Mixin private HelpOption help;
   @Mixin private ClusterFlags cluster = new ClusterFlags();
@@ -229,7 +229,7 @@ final class PlanCommand implements Callable<Integer> {
         return times;
       }
     } catch (NumberFormatException e) {
-      // said below
+      // reported below
     }
     throw UserError.usage("expected a factor, such as 2x: --interconnect " + interconnect);
   }
@@ -265,7 +265,7 @@ final class PlanCommand implements Callable<Integer> {
             card.operations() / 1e9,
             card.memoryRate() / 1e9,
             card.nodeRate() / 1e9));
-    if (found.waiting() > DISTURBED) {
+    if (found.waiting() > DISTURBED_SLOWDOWN) {
       say(
           String.format(
               Locale.ROOT,
@@ -304,7 +304,7 @@ final class PlanCommand implements Callable<Integer> {
             found.samples(),
             1e3 * found.stepSeconds(),
             1e3 * found.updateSeconds()));
-    if (!found.gpu() && found.stepSeconds() > BUSY * found.workedSeconds()) {
+    if (!found.gpu() && found.stepSeconds() > BUSY_SLOWDOWN * found.workedSeconds()) {
       say(
           String.format(
               Locale.ROOT,
@@ -314,7 +314,7 @@ final class PlanCommand implements Callable<Integer> {
     }
     say("");
     int samples = batch == null ? found.samples() : Sizes.batch(batch, 0, this::note);
-    var plan = found.plan(here, on, samples, SHOWN);
+    var plan = found.plan(here, on, samples, LAYOUTS_SHOWN);
     if (plan.best().isEmpty()) {
       throw UserError.failed(
           "%s does not fit on %s, or its %d samples do not divide"
@@ -419,10 +419,10 @@ final class PlanCommand implements Callable<Integer> {
                   + " micro-batches that the stages divide")
               .formatted(card.layers(), search.batch(), cluster.text(on)));
     }
-    for (var there : on.kind().processor() ? List.of(Kept.NOTHING) : List.of(Kept.values())) {
-      var best = search.with(there).best(SHOWN, cuts, wanted);
+    for (var offloaded : on.kind().processor() ? List.of(Kept.NOTHING) : List.of(Kept.values())) {
+      var best = search.with(offloaded).best(LAYOUTS_SHOWN, cuts, wanted);
       if (!best.isEmpty()) {
-        if (there != Kept.NOTHING) {
+        if (offloaded != Kept.NOTHING) {
           say(
               "GPU memory is too small (%s), so states are offloaded to host memory."
                   .formatted(nearest(search)));
@@ -461,7 +461,7 @@ final class PlanCommand implements Callable<Integer> {
     spec.commandLine().getOut().flush();
   }
 
-  /** All that the model allows; the batch divides in one at least. */
+  /** Returns all degrees that the model allows; the batch must divide in at least one of them. */
   private static List<ParallelDegrees> cuts(Search search) {
     var cuts = search.cuts();
     if (cuts.stream().noneMatch(cut -> search.batch() % cut.data() == 0)) {
@@ -487,7 +487,7 @@ final class PlanCommand implements Callable<Integer> {
     return ModelArgument.standard().read(model, this::note);
   }
 
-  /** What would fit into GPUs alone. */
+  /** Describes the nearest layout or number of GPUs that fits without offloading. */
   private static String nearest(Search search) {
     var other = search.best(1);
     if (!other.isEmpty()) {

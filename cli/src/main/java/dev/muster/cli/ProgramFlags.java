@@ -23,7 +23,7 @@ import java.util.Optional;
 import java.util.Set;
 import picocli.CommandLine.Option;
 
-/** The flags of {@code muster plan} that say what is known of the program that is to train. */
+/** The flags of {@code muster plan} that describe the training program. */
 final class ProgramFlags {
   private static final int TABLE_BYTES_MAX = 1 << 20;
 
@@ -124,7 +124,7 @@ final class ProgramFlags {
   }
 
   /**
-   * Returns the same with its kernels. All layouts of a table get the same ones, so that they
+   * Returns the program's traits with its kernels. All layouts of a table get the same kernels, so that they
    * compare fairly.
    *
    * @param zero the stage that is asked for, or null

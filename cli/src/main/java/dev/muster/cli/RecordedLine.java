@@ -24,7 +24,7 @@ record RecordedLine(RunPointer run, Path home, Path job, NodeFlags node) {
   private static final String NODE = "line.json";
 
   /**
-   * What a line says about its node, and not about the job.
+   * The flags of a line that concern its node, and not the job.
    *
    * @param rank null if the line names none
    * @param listen null if the line names no address

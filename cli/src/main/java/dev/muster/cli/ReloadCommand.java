@@ -72,7 +72,7 @@ final class ReloadCommand implements Callable<Integer> {
   private List<String> rest = List.of();
 
   private final Set<Event> seen = new HashSet<>();
-  private long generation; // before this request
+  private long generation; // the run's generation before this request
   private boolean begun; // the event of this request has been seen
 
   @Override
@@ -151,7 +151,7 @@ final class ReloadCommand implements Callable<Integer> {
         .orElseThrow(() -> UserError.failed("the run ended before the reload: " + result.reason()));
   }
 
-  /** Prints what is new about this reload, and returns whether it has committed a step. */
+  /** Prints the new events of this reload, and returns whether it has committed a step. */
   private boolean follow(List<Event> events) {
     for (var event : events.stream().filter(seen::add).toList()) {
       begun |= event.topic().equals("reload.requested");

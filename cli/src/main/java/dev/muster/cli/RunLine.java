@@ -15,14 +15,14 @@ import picocli.CommandLine.Model.OptionSpec;
  * The words that follow {@code muster run} in a job that another command writes. Values are passed
  * on unchecked, because they describe the job's nodes and not this machine.
  *
- * @param flags those of {@code muster run}, with their values
+ * @param flags the flags of {@code muster run}, with their values
  * @param command the user's program and its arguments
  */
 record RunLine(List<String> flags, List<String> command) {
   private static final String END_OF_FLAGS = "--";
   private static final CommandSpec RUN = CommandSpec.forAnnotatedObject(RunCommand.class);
 
-  /** These describe a run that its nodes do not find by its name. */
+  /** These flags describe a run that its nodes do not find by its name. */
   private static final List<String> REFUSED =
       List.of(
           "--resume",
@@ -37,7 +37,7 @@ record RunLine(List<String> flags, List<String> command) {
           "--run-dir");
 
   /**
-   * Lets a command's own flags stand among those of {@code muster run}. All other words become its
+   * Lets a command's own flags stand among the flags of {@code muster run}. All other words become its
    * positional parameters, from which {@link #of} makes the line.
    */
   static final class Splitter implements IParameterPreprocessor {

@@ -24,17 +24,17 @@ import java.util.function.Consumer;
 import java.util.stream.Gatherers;
 
 /**
- * What Muster has of a run besides its checkpoints. A script may write into the run's folders too,
+ * Removes Muster's files of a run, apart from the checkpoints. A script may write into the run's folders too,
  * so only files with Muster's names are deleted there.
  *
  * @param run empty if this host knows no run of these checkpoints
  */
 record RunRemoval(CheckpointFolder checkpoints, Optional<StoppedRun> run) {
-  private static final String OF_ANY =
+  private static final String FILES_OF_ANY_RUN =
       "\\.muster(-loggers)?|result\\.json|events\\.jsonl|report\\.html|signed";
-  private static final String OF_NAMED = OF_ANY + "|named\\.json";
-  private static final String OF_UNNAMED =
-      OF_ANY
+  private static final String FILES_OF_NAMED_RUN = FILES_OF_ANY_RUN + "|named\\.json";
+  private static final String FILES_OF_UNNAMED_RUN =
+      FILES_OF_ANY_RUN
           + "|agents|journal|logs|restart|samples|snapshots|before-rewind-[0-9]+"
           + "|\\.compiler-directives|history\\.jsonl|master\\.log.*"
           + "|authority|secret|masters|run-id|remote-console|(job|resized)\\.conf"
@@ -66,7 +66,7 @@ record RunRemoval(CheckpointFolder checkpoints, Optional<StoppedRun> run) {
                 "Muster's files in " + folder.root(),
                 say -> {
                   clearLocation();
-                  clear(folder.root(), OF_UNNAMED, say);
+                  clear(folder.root(), FILES_OF_UNNAMED_RUN, say);
                 }));
       }
       case null -> {}
@@ -150,7 +150,7 @@ record RunRemoval(CheckpointFolder checkpoints, Optional<StoppedRun> run) {
     var nodes = home.toAbsolutePath().normalize().resolve("nodes");
     LeftoverSnapshots.delete(nodes, path -> kept.stream().noneMatch(path::startsWith));
     kept.forEach(folder -> say.accept(folder + " stays, because it has the script's files"));
-    clear(home, OF_NAMED, kept.isEmpty() ? say : _ -> {});
+    clear(home, FILES_OF_NAMED_RUN, kept.isEmpty() ? say : _ -> {});
   }
 
   private void clearLocation() throws IOException {
@@ -161,7 +161,7 @@ record RunRemoval(CheckpointFolder checkpoints, Optional<StoppedRun> run) {
     }
   }
 
-  /** Deletes the entries with these names, and the folder unless it has others. */
+  /** Deletes the entries with these names, and the folder unless other entries remain. */
   private static void clear(Path folder, String names, Consumer<String> say) throws IOException {
     var left = new TreeSet<String>();
     for (var name : Objects.requireNonNullElse(folder.toFile().list(), new String[0])) {

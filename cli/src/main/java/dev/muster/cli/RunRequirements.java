@@ -35,7 +35,7 @@ final class RunRequirements {
             new Requirement("run", run::inspect)));
   }
 
-  /** For a run without a name whose master is on this node. */
+  /** Returns the checks for an unnamed run whose master is on this node. */
   static PlannedJob ofFirstNode(
       JobFile job, Path root, HostPort listen, Path data, boolean several) {
     PlannedJob.Probe start =
@@ -48,7 +48,7 @@ final class RunRequirements {
     return new PlannedJob(job.spec(), ranks, several, List.of(new Requirement("start", start)));
   }
 
-  /** For a node that joins or resumes a run without a name, and so creates nothing. */
+  /** Returns the checks for a node that joins or resumes an unnamed run, and creates nothing. */
   static PlannedJob ofExistingRun(JobFile job, boolean several) {
     PlannedJob.Probe start =
         () -> {
@@ -71,7 +71,7 @@ final class RunRequirements {
         .formatted(folder, listen.port() == 0 ? listen.host() : listen.text());
   }
 
-  /** One node cannot tell whether the others see a folder: its own disk may be exported. */
+  /** One node cannot tell whether other nodes see a folder: its own disk may be exported. */
   private static String fences(String place, boolean several) throws IOException {
     try {
       Storages.smallFiles(place).requireFencing();

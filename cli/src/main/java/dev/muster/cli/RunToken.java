@@ -19,7 +19,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
  * @param shared false if only this host has it
  */
 record RunToken(Token token, boolean shared) {
-  private static final AtomicBoolean SAID = new AtomicBoolean();
+  private static final AtomicBoolean WARNED = new AtomicBoolean();
 
   /**
    * Finds the token, or creates it. An object store gets only an encrypted copy.
@@ -34,7 +34,7 @@ record RunToken(Token token, boolean shared) {
     return found;
   }
 
-  /** The same, but a token that would be created is not stored. */
+  /** Finds the token as {@link #of} does, but does not store a newly created one. */
   static RunToken peek(RendezvousStore store, Path home) throws IOException {
     return find(
         store,
@@ -85,7 +85,7 @@ record RunToken(Token token, boolean shared) {
               + " store: create one with muster token, and set MUSTER_TOKEN to it (or to a file"
               + " that contains it) on every node");
     }
-    // It is kept, because an agent discards the snapshots that were made under another token.
+    // The token is kept, because an agent discards snapshots that were made under another token.
     var known = store.isEmpty() ? Optional.<Token>empty() : known(store, home);
     return new RunToken(
         known.isPresent() ? known.get() : source.from(RendezvousStore.at(home.toString())), false);
@@ -101,7 +101,7 @@ record RunToken(Token token, boolean shared) {
         Storages.remote(store.place())
             ? home != null && RendezvousStore.at(home.toString()).token().isPresent()
             : store.token().isPresent();
-    if (hasOwn && !SAID.getAndSet(true)) {
+    if (hasOwn && !WARNED.getAndSet(true)) {
       System.err.println(
           "muster: MUSTER_TOKEN is not used, because the run began with a token of its own; to"
               + " replace that, stop the run, give the file as a path such as ./NAME, and run "
@@ -117,7 +117,7 @@ record RunToken(Token token, boolean shared) {
   /**
    * Returns the newest authentic record of a store that is not empty.
    *
-   * @throws UserError if there is none, and the user has to vouch for what is there
+   * @throws UserError if there is none, and the user has to vouch for the stored files
    */
   Optional<RunRecord> record(RendezvousStore store, String run)
       throws IOException, InterruptedException {
@@ -132,7 +132,7 @@ record RunToken(Token token, boolean shared) {
     return signed.record();
   }
 
-  /** The same, but nothing is signed. */
+  /** Returns the record as {@link #record} does, but signs nothing. */
   RunRecord peekRecord(RendezvousStore store, String run) throws IOException {
     var authentic = signing(store, run).record();
     return authentic.isPresent() ? authentic.get() : harmless(store, run).record();

@@ -9,9 +9,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** Reads the line of {@code muster check --self-test}, and what a scheduler says in its place. */
+/** Reads the line of {@code muster check --self-test}, with defaults from a scheduler's job. */
 final class SelfTestLine {
-  private static final List<String> PASSED = List.of("--node-rank", "--listen", "-D");
+  private static final List<String> FORWARDED_FLAGS = List.of("--node-rank", "--listen", "-D");
 
   private SelfTestLine() {}
 
@@ -47,13 +47,13 @@ final class SelfTestLine {
         nodes,
         nodeRank.orElse(0) == 0,
         count(line, "--nproc-per-node").orElse(0),
-        line.only(PASSED).flags(),
+        line.only(FORWARDED_FLAGS).flags(),
         parts.isEmpty()
             ? List.of(Part.values())
             : Arrays.stream(parts.split(",")).map(SelfTestLine::part).distinct().sorted().toList());
   }
 
-  /** Of a range, the maximum counts. */
+  /** Returns a flag's number, or the maximum of a range. */
   private static Optional<Integer> count(RunLine line, String flag) {
     var value = line.value(flag).filter(text -> !text.matches("auto|gpu"));
     if (value.isPresent() && !value.get().matches("(\\d+:)?\\d{1,6}")) {
@@ -63,11 +63,11 @@ final class SelfTestLine {
   }
 
   private static Part part(String word) {
-    var known = Arrays.stream(Part.values()).map(Part::word).toList();
-    if (!known.contains(word)) {
+    var partNames = Arrays.stream(Part.values()).map(Part::word).toList();
+    if (!partNames.contains(word)) {
       throw UserError.usage(
-          "bad part of --self-test: expected=%s actual=%s".formatted(known, word));
+          "bad part of --self-test: expected=%s actual=%s".formatted(partNames, word));
     }
-    return Part.values()[known.indexOf(word)];
+    return Part.values()[partNames.indexOf(word)];
   }
 }

@@ -30,7 +30,7 @@ sealed interface StoppedRun {
   String resumedBy();
 
   /**
-   * Returns the steps that were set aside.
+   * Rewinds the run, and returns the steps that were set aside.
    *
    * @throws UserError the run has not stopped; nothing was changed
    */
@@ -39,21 +39,21 @@ sealed interface StoppedRun {
   /** Throws a {@link UserError} if the run is running or suspended. */
   void requireStopped() throws IOException, InterruptedException;
 
-  /** Returns the file that tells of an interrupted rewind. */
+  /** Returns the file that marks an interrupted rewind. */
   UnfinishedRewind unfinished();
 
   /** Completes a rewind that was interrupted, before the run starts. */
   default void completeRewind(Consumer<String> say) throws IOException, InterruptedException {
-    var rest = unfinished().rest(place());
-    if (rest.isPresent()) {
-      say.accept("completing the interrupted rewind to step " + rest.get().step());
-      complete(rest.get());
+    var interrupted = unfinished().rest(place());
+    if (interrupted.isPresent()) {
+      say.accept("completing the interrupted rewind to step " + interrupted.get().step());
+      complete(interrupted.get());
     }
   }
 
-  /** As {@link #rewind}, for a rewind that another node may be completing too. */
-  default void complete(Rewind rest) throws IOException, InterruptedException {
-    rewind(rest);
+  /** Completes an interrupted rewind, which another node may be completing too. */
+  default void complete(Rewind interrupted) throws IOException, InterruptedException {
+    rewind(interrupted);
   }
 
   /** Returns the run that these checkpoints belong to; nothing if this host knows none. */
@@ -202,7 +202,7 @@ sealed interface StoppedRun {
     }
 
     @Override
-    public void complete(Rewind rest) throws IOException, InterruptedException {
+    public void complete(Rewind interrupted) throws IOException, InterruptedException {
       new SoleNode(Storages.smallFiles(place))
           .run(() -> {
             var left = unfinished().rest(place);

@@ -36,9 +36,9 @@ public final class Tokens {
   }
 
   /**
-   * Reads what a user gave.
+   * Reads a token that a user gave as a word or as a file.
    *
-   * @param from how, for a message
+   * @param from the flag or variable that gave it, for error messages
    */
   static Token read(String text, String from) {
     try {
@@ -55,7 +55,7 @@ public final class Tokens {
     }
   }
 
-  /** The user chose this file, and may have no say in its mode, so it is used all the same. */
+  /** The user chose this file, and may be unable to change its mode, so Muster only warns. */
   private static void warnIfExposed(Path file) {
     try {
       FilePrivacy.here()

@@ -12,7 +12,7 @@ import java.util.regex.Pattern;
  * The file that exists while a rewind changes a run. The next start completes that rewind, because
  * half a rewind would resume from a step that the user has not chosen.
  *
- * @param place the checkpoint location of a named run, and the run folder of any other
+ * @param place the checkpoint location of a named run, or the run folder of an unnamed run
  */
 record UnfinishedRewind(String place) {
   static final String FILE = "rewinding";
@@ -36,25 +36,25 @@ record UnfinishedRewind(String place) {
   /**
    * Returns what is left of the rewind; nothing if the rewind has finished.
    *
-   * @param checkpoints their folder or URI
+   * @param checkpoints the folder or URI of the run's checkpoints
    */
   Optional<Rewind> rest(String checkpoints) throws IOException {
     var content = Storages.smallFiles(place).read(FILE);
     if (content.isEmpty()) {
       return Optional.empty();
     }
-    var found = CONTENT.matcher(new String(content.get(), StandardCharsets.UTF_8));
-    if (!found.matches()) {
+    var fields = CONTENT.matcher(new String(content.get(), StandardCharsets.UTF_8));
+    if (!fields.matches()) {
       throw UserError.usage(
           "nothing was started, because a rewind of the run has not finished, and names no step;"
               + " repeat it: "
               + CheckpointsRewindCommand.line(place, "STEP"));
     }
-    long step = Long.parseLong(found.group(1));
+    long step = Long.parseLong(fields.group(1));
     var returning =
         new Catalog(Storages.open(checkpoints))
             .listSetAside().stream()
-                .filter(each -> each.step() == step && each.series().equals(found.group(2)))
+                .filter(each -> each.step() == step && each.series().equals(fields.group(2)))
                 .findFirst();
     return Optional.of(new Rewind(checkpoints, step, returning));
   }

@@ -156,14 +156,14 @@ public record RendezvousRun(String name, RendezvousStore store, Path home) imple
             + " Muster");
   }
 
-  /** Returns what may make the run's authority: MUSTER_TOKEN, a stored token, a node's folder. */
+  /** Returns candidate seeds of the run's CA: from MUSTER_TOKEN, the storage and node folders. */
   private List<Secret> seeds() throws IOException {
     var seeds = new ArrayList<Secret>();
     Optional.ofNullable(Tokens.given()).flatMap(Token::founds).ifPresent(seeds::add);
     try {
       store.token().flatMap(Token::founds).ifPresent(seeds::add);
     } catch (AccessDeniedException exposed) {
-      // No node would use it either.
+      // No node would use that token either.
     }
     var newest = folder().map(RunFolder::authority).stream();
     var others =

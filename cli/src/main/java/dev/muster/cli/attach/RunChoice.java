@@ -37,7 +37,7 @@ public final class RunChoice {
     return found;
   }
 
-  /** The same, but also finds an unnamed run of which this host has only an agent. */
+  /** Like {@link #find}, but also finds an unnamed run of which this host has only an agent. */
   public FoundRun findAnywhere(String run) throws IOException {
     if (place != null) {
       return stored(place, run);

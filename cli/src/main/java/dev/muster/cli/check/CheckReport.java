@@ -22,7 +22,7 @@ final class CheckReport {
 
   private CheckReport() {}
 
-  static List<String> lines(List<Finding> findings, Map<String, String> environment, String trial) {
+  static List<String> lines(List<Finding> findings, Map<String, String> environment, String runOutput) {
     var lines = new ArrayList<String>();
     lines.add("muster " + Version.text() + Version.commit().map(", commit "::concat).orElse(""));
     lines.add("\n## findings");
@@ -39,8 +39,8 @@ final class CheckReport {
           .ifPresent(
               text -> lines.add("\n## " + String.join(" ", command) + "\n" + text.stripTrailing()));
     }
-    if (!trial.isEmpty()) {
-      lines.add("\n## trial\n" + trial.stripTrailing());
+    if (!runOutput.isEmpty()) {
+      lines.add("\n## trial\n" + runOutput.stripTrailing());
     }
     return lines;
   }

@@ -3,7 +3,7 @@ package dev.muster.cli.check;
 import java.util.List;
 
 /**
- * All ranks of a rehearsal wait after this step, to be killed or to train on.
+ * A point of a rehearsal at which all ranks wait after a step, to be killed or to continue.
  *
  * @param ranks in the order of their numbers
  */
@@ -12,7 +12,7 @@ record Cut(long generation, long step, List<Cut.Rank> ranks) {
    * The file of one rank.
    *
    * @param saved the step of the process's newest snapshot; 0 without one
-   * @param steps since the process has started, or since the cut before
+   * @param steps the steps since the process's start, or since the previous cut
    */
   record Rank(
       long generation,

@@ -15,9 +15,9 @@ final class DeviceCheck {
   private DeviceCheck() {}
 
   /**
-   * Compares what the host has, what PyTorch can use and what the job asks for.
+   * Compares the host's GPUs with those that PyTorch can use and with the job's ranks.
    *
-   * @param visible by the device files or the driver
+   * @param visible the number of GPUs that the device files or the driver show
    * @param ranks number of ranks on this node; 0 without a job
    */
   static Finding count(int visible, List<Gpu> usable, int ranks) {
@@ -64,15 +64,15 @@ final class DeviceCheck {
   }
 
   /**
-   * Says how large a state fits in host memory. Its size is unknown before the script runs, so the
+   * Reports how large a state fits in host memory. The state's size is unknown before the script runs, so the
    * warning assumes half of one GPU, as with replicas that leave room for activations. A state that
    * is sharded across nodes is taken to fill half of each GPU.
    *
    * @param holders nodes that keep each shard; 1 on a single node or without copies
    */
   static Finding snapshots(long sharedBytes, long memoryBytes, List<Gpu> gpus, int holders) {
-    long spare = Math.max(0, memoryBytes - HostMemory.RESERVE_BYTES);
-    long state = Math.min(sharedBytes, spare) / 2;
+    long usableBytes = Math.max(0, memoryBytes - HostMemory.RESERVE_BYTES);
+    long state = Math.min(sharedBytes, usableBytes) / 2;
     var text = "host memory holds two copies of up to " + Figures.bytes(state) + " of state";
     boolean fits = gpus.stream().allMatch(gpu -> state >= gpu.bytes() / 2);
     if (holders > 1) {
@@ -87,6 +87,6 @@ final class DeviceCheck {
             "snapshots",
             text
                 + ", and more goes to disk; "
-                + (sharedBytes < spare ? "enlarge /dev/shm (--shm-size)" : "request more memory"));
+                + (sharedBytes < usableBytes ? "enlarge /dev/shm (--shm-size)" : "request more memory"));
   }
 }

@@ -10,12 +10,12 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Compares one step of one rank with its first time. Pure.
+ * Compares one redone step of one rank with the step's first execution. Pure.
  *
  * <p>A value that also differs between two resumes from one snapshot says nothing about the resume:
- * it is a time, or the result of a kernel that is not deterministic.
+ * it is a clock reading, or the result of a kernel that is not deterministic.
  *
- * @param second the step after another resume; equal to {@code resumed} until there is one
+ * @param second the step after another resume; equal to {@code resumed} before that resume
  */
 record Difference(int rank, RehearsedStep first, RehearsedStep resumed, RehearsedStep second) {
   private static final int NAMES_MAX = 3;

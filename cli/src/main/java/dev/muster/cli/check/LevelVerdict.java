@@ -22,15 +22,15 @@ final class LevelVerdict {
   /**
    * Returns the finding for a run that has ended with the right weights.
    *
-   * @param keepsProcesses whether the level promises that to the survivors
+   * @param keepsProcesses whether the level promises that the survivors keep their processes
    * @param steps by rank
    */
   static Finding of(String subject, boolean keepsProcesses, Map<Integer, List<Step>> steps) {
     long pauseMillis = 0;
     long redone = 0;
     for (var rank : steps.keySet().stream().sorted().toList()) {
-      var own = steps.get(rank);
-      long processes = own.stream().map(Step::pid).distinct().count();
+      var rankSteps = steps.get(rank);
+      long processes = rankSteps.stream().map(Step::pid).distinct().count();
       if (keepsProcesses && rank != KILLED_RANK && processes > 1) {
         return Finding.fail(
             subject,
@@ -42,11 +42,11 @@ final class LevelVerdict {
         return Finding.fail(
             subject, "one kill gave rank %d %d processes".formatted(rank, processes));
       }
-      if (own.stream().filter(step -> step.number() == 0).count() > 1) {
+      if (rankSteps.stream().filter(step -> step.number() == 0).count() > 1) {
         return Finding.fail(subject, "training began again at step 0, so no saved state loaded");
       }
-      redone = Math.max(redone, own.size() - own.stream().map(Step::number).distinct().count());
-      pauseMillis = Math.max(pauseMillis, longestPauseMillis(own));
+      redone = Math.max(redone, rankSteps.size() - rankSteps.stream().map(Step::number).distinct().count());
+      pauseMillis = Math.max(pauseMillis, longestPauseMillis(rankSteps));
     }
     return Finding.ok(
         subject,

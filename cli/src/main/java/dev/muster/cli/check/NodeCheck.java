@@ -24,7 +24,7 @@ public final class NodeCheck {
   private final Consumer<Finding> shown;
   private final List<Finding> findings = new ArrayList<>();
   private List<Gpu> gpus = List.of();
-  private String trialOutput = "";
+  private String runOutput = "";
 
   /**
    * Prepares the checks of this node.
@@ -98,7 +98,7 @@ public final class NodeCheck {
     int wanted = job.map(PlannedJob::ranks).orElse(gpus.size());
     try {
       var trial = RecoveryTrial.run(python, hasGpus() ? Math.clamp(wanted, 1, gpus.size()) : 2);
-      trialOutput = trial.output();
+      runOutput = trial.output();
       add(trial.finding());
       if (job.filter(PlannedJob::severalNodes).isPresent() && isReady()) {
         add(RecoveryTrial.acrossNodes());
@@ -111,7 +111,7 @@ public final class NodeCheck {
   /** Takes part in the runs of a self-test. */
   public void selfTest(SelfTestPlan plan) throws InterruptedException {
     try {
-      trialOutput = new SelfTest(plan, python, gpus.size(), this::add).run();
+      runOutput = new SelfTest(plan, python, gpus.size(), this::add).run();
     } catch (IOException e) {
       add(Finding.fail("self-test", "cannot run: " + e + "; make /tmp writable"));
     }
@@ -124,7 +124,7 @@ public final class NodeCheck {
    */
   public void rehearse(List<String> words) throws InterruptedException {
     try {
-      trialOutput = Rehearsal.run(words, python, this::add);
+      runOutput = Rehearsal.run(words, python, this::add);
     } catch (IOException e) {
       add(Finding.fail(RehearsalPlan.SUBJECT, "cannot run: " + e + "; make /tmp writable"));
     }
@@ -151,8 +151,8 @@ public final class NodeCheck {
     return CheckTable.lines(findings).getLast();
   }
 
-  /** Writes the findings and what explains them. */
+  /** Writes the findings, with the variables and the output that explain them. */
   public void report(Path file) throws IOException {
-    Files.write(file, CheckReport.lines(findings, python.environment(), trialOutput));
+    Files.write(file, CheckReport.lines(findings, python.environment(), runOutput));
   }
 }

@@ -8,7 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * A view of the working folder in which a command's writes go elsewhere. It takes a user namespace
+ * A view of the working folder in which a command's writes go elsewhere. It needs a user namespace
  * and overlayfs, which many containers forbid.
  */
 record Overlay(Path scratch) implements AutoCloseable {
@@ -16,7 +16,7 @@ record Overlay(Path scratch) implements AutoCloseable {
       "mount -t overlay -o \"userxattr,lowerdir=.,upperdir=$1/upper,workdir=$1/work\" overlay"
           + " \"$PWD\" && cd \"$PWD\" && shift && exec \"$@\"";
 
-  /** Returns whether this host allows it. */
+  /** Returns whether this host allows the overlay. */
   boolean works() throws IOException, InterruptedException {
     Files.createDirectories(scratch.resolve("upper"));
     Files.createDirectories(scratch.resolve("work"));
@@ -34,9 +34,9 @@ record Overlay(Path scratch) implements AutoCloseable {
   /** The kernel leaves a folder that not even its owner may list. */
   @Override
   public void close() {
-    var own = scratch.resolve("work/work").toFile();
-    own.setReadable(true);
-    own.setWritable(true);
-    own.setExecutable(true);
+    var kernelFolder = scratch.resolve("work/work").toFile();
+    kernelFolder.setReadable(true);
+    kernelFolder.setWritable(true);
+    kernelFolder.setExecutable(true);
   }
 }

@@ -32,7 +32,7 @@ record RecoveryTrial(Finding finding, String output) {
     }
   }
 
-  /** Returns what the trial leaves open for a job on several nodes, and how to try that. */
+  /** Returns the warning that the trial does not cover connections between nodes. */
   static Finding acrossNodes() {
     return Finding.warn(
         "network",

@@ -23,16 +23,16 @@ final class Rehearsal {
   private static final String FOLDER_VARIABLE = "MUSTER_REHEARSAL";
   private static final int SNAPSHOT_EVERY = 5;
 
-  /** The whole rehearsal should take at most so many times as long as the way to the first cut. */
-  private static final int STARTS = 3;
+  /** The whole rehearsal should take at most this multiple of the time to the first cut. */
+  private static final int TIME_BUDGET_IN_STARTS = 3;
 
-  /** A run that takes longer to its next cut than both of these stands still. */
+  /** A run that takes longer to its next cut than both of these limits is stalled. */
   private static final Duration PATIENCE = Duration.ofMinutes(5);
 
   private static final int PATIENCE_STARTS = 10;
 
-  private static final Duration LOOK = Duration.ofMillis(20);
-  private static final Pattern OF_MUSTER =
+  private static final Duration POLL = Duration.ofMillis(20);
+  private static final Pattern CAUSE_FROM_MUSTER =
       Pattern.compile("(?:muster: |^[0-9:.]{12}  )(.*(?:because|would fail|has restored).*)");
   private static final Pattern IN_TRACEBACK =
       Pattern.compile(
@@ -60,9 +60,9 @@ final class Rehearsal {
         var overlay = new Overlay(scratch.root())) {
       var rehearsal = new Rehearsal(scratch);
       var command = rehearsal.command(words, python);
-      boolean isApart = overlay.works();
-      findings.accept(writes(isApart));
-      if (isApart) {
+      boolean hasOverlay = overlay.works();
+      findings.accept(writes(hasOverlay));
+      if (hasOverlay) {
         command.command(overlay.around(command.command()));
       }
       var process = command.start();
@@ -78,8 +78,8 @@ final class Rehearsal {
     }
   }
 
-  private static Finding writes(boolean isApart) {
-    return isApart
+  private static Finding writes(boolean hasOverlay) {
+    return hasOverlay
         ? Finding.ok(
             "writes",
             "what the script writes below the working folder is discarded; its other files stay")
@@ -106,9 +106,9 @@ final class Rehearsal {
     process.getOutputStream().close();
     long beganNs = System.nanoTime();
     long startNs = 0;
-    long roundBeganNs = 0;
+    long stretchBeganNs = 0;
     long cutNs = 0;
-    while (!process.waitFor(LOOK)) {
+    while (!process.waitFor(POLL)) {
       var waiting = takeCut();
       long nowNs = System.nanoTime() - beganNs;
       if (waiting.isEmpty()) {
@@ -124,9 +124,9 @@ final class Rehearsal {
       cutNs = nowNs;
       if (startNs == 0) {
         startNs = nowNs;
-        roundBeganNs = nowNs;
+        stretchBeganNs = nowNs;
       }
-      switch (plan.at(cut, nowNs + (nowNs - roundBeganNs) < STARTS * startNs)) {
+      switch (plan.at(cut, nowNs + (nowNs - stretchBeganNs) < TIME_BUDGET_IN_STARTS * startNs)) {
         case Next.End(var verdict) -> {
           return verdict;
         }
@@ -135,7 +135,7 @@ final class Rehearsal {
                 .forEach(
                     rank -> ProcessHandle.of(rank.pid()).ifPresent(ProcessHandle::destroyForcibly));
         case Next.TrainOn _ -> {
-          roundBeganNs = nowNs;
+          stretchBeganNs = nowNs;
           Files.createFile(cuts.resolve("go-%s-%s".formatted(cut.generation(), cut.step())));
         }
       }
@@ -145,7 +145,7 @@ final class Rehearsal {
     return process.exitValue() == 0 ? plan.atEnd() : plan.failed(reason.orElse(lastLine) + place());
   }
 
-  /** Returns a cut at which all ranks wait, once. */
+  /** Returns a cut at which all ranks wait. Each cut is returned only once. */
   private Optional<Cut> takeCut() throws IOException {
     List<Path> files;
     try (var listed = Files.list(cuts)) {
@@ -186,7 +186,7 @@ final class Rehearsal {
     var causes =
         printed()
             .lines()
-            .flatMap(line -> OF_MUSTER.matcher(line).results().map(found -> found.group(1)))
+            .flatMap(line -> CAUSE_FROM_MUSTER.matcher(line).results().map(found -> found.group(1)))
             .filter(cause -> !verdict.detail().contains(cause))
             .distinct()
             .limit(2)

@@ -15,7 +15,7 @@ import java.util.Set;
  * <pre>
  *   a cut is reached for the first time   kill, so that the steps since the snapshot are redone
  *   the redone steps are the same         train on to the next cut, while there is time
- *   they differ                           kill again, to tell a fault from a time or from rounding
+ *   they differ                           kill again, to rule out clock readings and rounding
  * </pre>
  */
 final class RehearsalPlan {
@@ -39,7 +39,7 @@ final class RehearsalPlan {
     record End(Finding verdict) implements Next {}
   }
 
-  private final List<Cut> firstTimes = new ArrayList<>(); // the newest is that of the current cut
+  private final List<Cut> firstTimes = new ArrayList<>(); // each cut as it was first reached
   private final Set<String> unsteady = new HashSet<>();
   private boolean isKilled;
   private Cut resumed; // null unless a first resume has differed
@@ -48,9 +48,9 @@ final class RehearsalPlan {
   private long reached;
 
   /**
-   * Decides for ranks that wait.
+   * Decides whether the ranks that wait at a cut are killed, continue, or end the rehearsal.
    *
-   * @param hasTime for a further resume
+   * @param hasTime whether there is time for a further resume
    */
   Next at(Cut cut, boolean hasTime) {
     reached = cut.step();

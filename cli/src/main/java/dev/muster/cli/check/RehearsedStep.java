@@ -6,10 +6,10 @@ import java.util.Map;
  * One step of one rank, as {@code muster._rehearsal.description} describes it. A text is a value,
  * or a digest if it begins with {@code #}.
  *
- * @param line of the script that has begun the backward pass
+ * @param line the script's line that has begun the backward pass
  * @param random the states of the default random number generators
- * @param variables the plain ones of the script's running functions
- * @param objects the script's own, as far as training has changed them
+ * @param variables the plain variables of the script's running functions
+ * @param objects the script's own objects, as far as training has changed them
  */
 record RehearsedStep(
     long step,

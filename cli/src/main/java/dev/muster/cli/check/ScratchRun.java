@@ -21,7 +21,7 @@ record ScratchRun(Path root) implements AutoCloseable {
   }
 
   /**
-   * Returns its command.
+   * Returns the command of a run on this node alone.
    *
    * @param words further flags of {@code muster run}, and the script
    */

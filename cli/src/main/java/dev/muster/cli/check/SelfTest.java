@@ -33,14 +33,14 @@ final class SelfTest {
   private final SelfTestPlan plan;
   private final JobPython python;
   private final int ranks;
-  private final Consumer<Finding> found;
+  private final Consumer<Finding> findings;
   private final StringBuilder output = new StringBuilder();
 
-  SelfTest(SelfTestPlan plan, JobPython python, int gpus, Consumer<Finding> found) {
+  SelfTest(SelfTestPlan plan, JobPython python, int gpus, Consumer<Finding> findings) {
     this.plan = plan;
     this.python = python;
     this.ranks = plan.ranks() > 0 ? plan.ranks() : gpus > 0 ? gpus : plan.nodes() > 1 ? 1 : 2;
-    this.found = found;
+    this.findings = findings;
   }
 
   /** Returns what the runs have printed. */
@@ -48,7 +48,7 @@ final class SelfTest {
     var begun = new ArrayList<Part>();
     for (var part : plan.parts()) {
       if (part != Part.PROBES && ranks * plan.nodes() < 2) {
-        found.accept(Finding.warn(part.subject(), "not tried, because it needs two ranks"));
+        findings.accept(Finding.warn(part.subject(), "not tried, because it needs two ranks"));
         continue;
       }
       begun.add(part);
@@ -69,15 +69,15 @@ final class SelfTest {
       var ran = Invocation.of(command.directory(scratch.root().toFile()), LIMIT);
       output.append("### %s%n%s%n".formatted(part.word(), ran.output()));
       if (part == Part.PROBES) {
-        probed(scratch).forEach(found);
-        found.accept(directIo());
+        probed(scratch).forEach(findings);
+        findings.accept(directIo());
       }
       if (ran.failure().isPresent()) {
-        found.accept(failed(part, ran));
+        findings.accept(failed(part, ran));
         return !scratch.files("(probes|steps)-.*").isEmpty();
       }
       if (part != Part.PROBES) {
-        found.accept(judged(part, scratch));
+        findings.accept(judged(part, scratch));
       }
       if (part == Part.ROLLBACK && plan.nodes() > 1) {
         copies(scratch);
@@ -174,9 +174,9 @@ final class SelfTest {
     var copied = texts(events, "copies.complete");
     if (!copied.isEmpty()) {
       var ways = texts(events, "transport.chosen").stream().limit(1).map("; "::concat).toList();
-      found.accept(Finding.ok("copies", copied.getLast() + String.join("", ways)));
+      findings.accept(Finding.ok("copies", copied.getLast() + String.join("", ways)));
     } else if (!events.isEmpty()) {
-      found.accept(
+      findings.accept(
           Finding.fail(
               "copies", "no snapshot has reached another node; open the ports between the nodes"));
     }
@@ -199,7 +199,7 @@ final class SelfTest {
         }
         if (ran.failure().isPresent()) {
           var text = "delete %s, which is left: %s".formatted(plan.folder(), ran.lastLine());
-          found.accept(Finding.warn("clean-up", text));
+          findings.accept(Finding.warn("clean-up", text));
           return;
         }
       }
