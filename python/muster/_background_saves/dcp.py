@@ -1,7 +1,7 @@
 """`--background-saves`: a script's own distributed checkpoint blocks until it is in memory, and a thread writes its folder.
 
-That memory is a snapshot, from which a restart completes the folder. Where the snapshots hold an adapter's state or the master
-chooses among them, it is the rank's own, and a failure leaves a torn checkpoint.
+The copy in memory is a snapshot, from which a restart completes the folder. Where the snapshots hold an adapter's state or the master
+chooses among them, the copy is in the rank's private memory, and a failure leaves a torn checkpoint.
 """
 
 from __future__ import annotations
@@ -54,11 +54,11 @@ class BackgroundSaves:
         self._idle.set()
         self._step = 0
         self._obstacle = self._at_stop
-        self.is_recording = False  # a framework's save, which may call PyTorch's
+        self.is_recording = False  # a framework's save is under way, and may call PyTorch's save
 
     @tolerated("look for the script's last save in memory")
     def recover(self) -> None:
-        """All ranks, after a restart and before the script looks for its checkpoint."""
+        """Called by all ranks, after a restart and before the script looks for its checkpoint."""
         saved = store.peek(OWNER)
         if saved:
             self._complete(saved)
@@ -80,7 +80,7 @@ class BackgroundSaves:
             rank.say_for_all(f"completed {target.folder} from memory")
 
     def wait(self) -> None:
-        """Until the folder of the last save is whole."""
+        """Blocks until the folder of the last save is whole."""
         if rank.hooked():
             self._idle.wait()
 
@@ -100,10 +100,10 @@ class BackgroundSaves:
         """Returns what the framework's save returns.
 
         obstacle: why the framework has to write by itself, the same on all ranks that call; a phrase that follows "because"
-        needs: the files that the framework writes after this"""
+        needs: the files that the framework writes after this save"""
         if capture.is_under_way():
             return stock()
-        if threading.current_thread() is not threading.main_thread():  # that of an `async_save` which was left as it is
+        if threading.current_thread() is not threading.main_thread():  # the thread of an unchanged `async_save`
             _say_stock("it is asynchronous already")
             return stock()
         self.wait()
@@ -115,8 +115,8 @@ class BackgroundSaves:
         snapshots = None if script.session else store.claim(OWNER)
         folder = os.path.realpath(path)
         step = max(self._step + 1, StepCounter.current.step if StepCounter.current else 0)
-        own = [os.path.exists(Path(folder, METADATA)), hashed(folder), -hashed(folder), step, secrets.randbits(62)]
-        exists, high, low, step, number = highest(own)
+        proposal = [os.path.exists(Path(folder, METADATA)), hashed(folder), -hashed(folder), step, secrets.randbits(62)]
+        exists, high, low, step, number = highest(proposal)
         if exists or high != -low:
             _say_stock("it overwrites a checkpoint" if exists else "the ranks name different folders")
             return stock()

@@ -44,7 +44,7 @@ def inner(optimizer: Any) -> Any:
 
 
 def follow_step(optimizer: Any) -> None:
-    """After `run.restore`. With a gradient scaler, Accelerate calls the `step` that it saw in `prepare`, not Muster's."""
+    """Call it after `run.restore`. With a gradient scaler, Accelerate calls the `step` that it saw in `prepare`, not Muster's."""
     if getattr(optimizer, "scaler", None) is not None:
         optimizer._optimizer_original_step_method = optimizer.optimizer.step
         optimizer._optimizer_patched_step_method = patch_optimizer_step(optimizer, optimizer.optimizer.step)

@@ -17,19 +17,19 @@ from .resumable import nesting, variables
 
 
 def iterate(engine: Any, items: Iterable[Any], epochs: int, caller: FrameType) -> Iterator[Any] | None:
-    """None if the loop gets no snapshots."""
+    """Returns None if the loop gets no snapshots."""
     return nesting.iterate(lambda objection: EngineLoops(engine, caller, items, objection), "muster.deepspeed.steps", items, epochs, caller)
 
 
 def _numbers_of(frame: FrameType) -> dict[str, Any]:
-    """A function's counters and sums. Those of a module are among the script's objects."""
-    found = {} if variables.is_module(frame) else variables.read(frame)
-    scalars = {name: each.detach() for name, each in found.items() if type(each) is torch.Tensor and each.dim() == 0}
-    return {**scalars, **{name: each for name, each in found.items() if type(each) in (bool, int, float)}}
+    """Returns a function's counters and sums. A module's numbers are among the script's objects."""
+    local_values = {} if variables.is_module(frame) else variables.read(frame)
+    scalars = {name: each.detach() for name, each in local_values.items() if type(each) is torch.Tensor and each.dim() == 0}
+    return {**scalars, **{name: each for name, each in local_values.items() if type(each) in (bool, int, float)}}
 
 
 class _Counted:
-    """The pipeline engine's own data."""
+    """Counts the batches that the pipeline engine takes from its own iterator."""
 
     def __init__(self, batches: Iterator[Any]) -> None:
         self._batches, self.count = batches, 0
@@ -43,7 +43,7 @@ class _Counted:
 
 
 class EngineLoops(nesting.Loops):
-    """caller, items: of the outermost loop
+    """caller, items: the frame and the iterable of the outermost loop
     objection: what is wrong with the script's call"""
 
     def __init__(self, engine: Any, caller: FrameType, items: Iterable[Any], objection: str | None) -> None:

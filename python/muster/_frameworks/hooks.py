@@ -21,7 +21,7 @@ def _attach_dcp(package: ModuleType) -> None:
     background.attach(package)
 
 
-# They count the steps and log the saves of loops that no adapter follows.
+# These patches count the steps and log the saves of loops that no adapter follows.
 ATTACH: dict[str, Any] = {
     "accelerate": loops.attach_accelerate,
     "fabric": loops.attach_fabric,
@@ -34,7 +34,7 @@ RESUMED = ("", "deepspeed")  # the kinds whose training Muster can resume
 
 
 def first_update(stop_seconds: float, run_folder: str) -> updates.Updates:
-    """Returns what is to be called around this and all later updates of an optimizer."""
+    """Returns the hooks to call around this and all later updates of an optimizer."""
     stop.adopt(stop_seconds, run_folder)
     return updates.Updates()
 

@@ -1,4 +1,4 @@
-"""Saves each rank's pieces of sharded tensors as they lie in memory, and fills the pieces of the same or of another sharding.
+"""Saves each rank's pieces of sharded tensors as they are stored in memory, and fills the pieces of the same or of another sharding.
 
 A save copies nothing, and only the first one runs a collective. Replicas divide their common pieces among them.
 """
@@ -26,8 +26,8 @@ Box = Tuple[Any, Tuple[int, ...], Tuple[int, ...]]  # the name of a whole tensor
 class Pieces:
     """All ranks call its methods together.
 
-    groups: of ranks that may be replicas. They are if they all have the same box
-    place: tells the ranks that differ in more than their data, at any number of replicas
+    groups: process groups whose ranks are replicas for each box that all of them have
+    place: distinguishes the ranks that differ in more than their data, at any number of replicas
     """
 
     def __init__(self, groups: Sequence[Any], place: Any) -> None:
@@ -39,9 +39,9 @@ class Pieces:
         if self._writers is None:
             self._writers = self._divide(tensors)
         writers = {box: self._writers[box] for box in tensors if box in self._writers}
-        own = {box: alone(as_bytes(each)) for box, each in tensors.items() if box not in writers or self._is_here(writers[box])}
+        written = {box: alone(as_bytes(each)) for box, each in tensors.items() if box not in writers or self._is_here(writers[box])}
         types = {box: each.dtype for box, each in tensors.items()}
-        saved = {"place": self._place, "types": types, "writers": writers, "bytes": own, "rest": rest}
+        saved = {"place": self._place, "types": types, "writers": writers, "bytes": written, "rest": rest}
         torch.save(saved, folder / _file_of(dist.get_rank()))
 
     def _is_here(self, writer: tuple[int, int]) -> bool:
@@ -51,9 +51,9 @@ class Pieces:
         writers: dict[Box, tuple[int, int]] = {}
         for number, group in enumerate(self._groups):
             open_boxes = {fingerprint(box)[:8]: box for box in tensors if box not in writers}
-            heard: list[Any] = [None] * group.size()
-            dist.all_gather_object(heard, b"".join(open_boxes), group=group)
-            common = set(open_boxes).intersection(*({each[at : at + 8] for at in range(0, len(each), 8)} for each in set(heard)))
+            gathered: list[Any] = [None] * group.size()
+            dist.all_gather_object(gathered, b"".join(open_boxes), group=group)
+            common = set(open_boxes).intersection(*({each[at : at + 8] for at in range(0, len(each), 8)} for each in set(gathered)))
             burdens = [0] * group.size()
             for mark in sorted(common, key=lambda mark: (-tensors[open_boxes[mark]].nbytes, mark)):
                 writer = burdens.index(min(burdens))
@@ -63,16 +63,16 @@ class Pieces:
 
     @torch.no_grad()
     def load(self, tensors: Mapping[Box, torch.Tensor], folder: Path, optional: Collection[Box] = ()) -> Any:
-        """Fills the tensors, so the device needs no room for a second copy. Returns the `rest` of this rank or of one in its place,
-        whose tensors are mapped from its file.
+        """Fills the tensors, so the device needs no room for a second copy. Returns the `rest` of this rank, or of a former rank
+        with the same `place`; the tensors in `rest` are mapped from the file.
 
         optional: frozen tensors, which the script may have added"""
         files = _files(folder)
         if len(files) != dist.get_world_size():
             return self._reshard(tensors, map(_read, files))
         saved = _read(files[dist.get_rank()])
-        known = {box[0] for box in saved["types"]}
-        tensors = {box: each for box, each in tensors.items() if box[0] in known or box not in optional}
+        saved_names = {box[0] for box in saved["types"]}
+        tensors = {box: each for box, each in tensors.items() if box[0] in saved_names or box not in optional}
         for box in {**saved["types"], **tensors}:
             if box not in tensors or saved["types"].get(box) != tensors[box].dtype:
                 state = "is new or of another type" if box in tensors else "is gone"
@@ -91,17 +91,17 @@ class Pieces:
             wanted[box[0]].append(box)
         lacking = {box: math.prod(box[2]) for box in tensors}
         seen: set[Box] = set()
-        found: list[Any] = []
+        rest_of_place: list[Any] = []
         for saved in files:
-            found += [saved["rest"]] if saved["place"] == self._place and not found else []
+            rest_of_place += [saved["rest"]] if saved["place"] == self._place and not rest_of_place else []
             for former in saved["bytes"].keys() - seen:
                 seen.add(former)
                 for box in wanted.get(former[0], ()):
                     lacking[box] -= _copy_overlap(_tensor_of(saved, former), former, tensors[box], box)
-        name = next((box[0] for box, count in lacking.items() if count), None if found else "this rank's stage")
+        name = next((box[0] for box, count in lacking.items() if count), None if rest_of_place else "this rank's stage")
         if name is not None:
             raise RuntimeError(f"the model has changed: the snapshot does not have all of {name}")
-        return found[0]
+        return rest_of_place[0]
 
 
 def frozen_boxes(tensors: Mapping[Box, torch.Tensor]) -> set[Box]:

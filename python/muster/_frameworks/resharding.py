@@ -41,7 +41,7 @@ def _rank() -> int:
 
 
 def load(model: torch.nn.Module, optimizers: Sequence[Any], folder: Folder, former_size: int) -> list[str]:
-    """Called by all ranks, each of which can read all files. As `shards.load`; raises ReshardingError before it changes anything."""
+    """Called by all ranks, each of which can read all files. Works as `shards.load`; raises ReshardingError before any change."""
     files = [shards.read(folder, each) for each in range(former_size)]
     parameters, first = shards.saved_parameters(model, ()), files[0]
     entries = {}
@@ -61,7 +61,7 @@ def _weights(parts: list[torch.Tensor], parameter: Any) -> torch.Tensor:
 
 
 def _own_part(parts: list[torch.Tensor], dim: int) -> torch.Tensor:
-    """Returns this rank's chunk of their concatenation, of which it reads no more."""
+    """Returns this rank's chunk of the concatenated parts, and reads only that chunk."""
     size = -(-sum(each.shape[dim] for each in parts) // _size())
     start, pieces = _rank() * size, []
     for part in parts:

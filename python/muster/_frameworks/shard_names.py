@@ -19,7 +19,7 @@ def describe(model: torch.nn.Module, units: Sequence[Any]) -> dict[str, Any]:
     """Returns further entries for a rank's file, which change only with the number of the model's parameters.
 
     places: by the name of a sharded parameter, the shape of the whole, and the offset of this rank's part. The offset has one number
-        if the part is a range of the flattened whole. None where neither is known
+        if the part is a range of the flattened whole. None where shape and offset are unknown
     aliases: the name under which a tensor is saved, by its other names, such as that of a tied weight
     wrappers: the paths of the DDP modules
 

@@ -1,7 +1,7 @@
 """The weights and optimizer state of a model under FSDP1, FSDP2 or DDP, as each rank stores them.
 
 FSDP's own state dicts gather the model, or at least copy each shard. A snapshot usually resumes on the same number of ranks, so it
-does neither. Ranks that hold the same shards, as under HSDP, each save a part of them.
+does neither. Ranks that hold the same shards, as under HSDP, each save a part of those shards.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ TENSOR = "muster.tensor"  # begins the tuple that stands for a tensor in an opti
 
 
 class OtherTensorsError(RuntimeError):
-    """differences: each begins with the name of a parameter"""
+    """differences: each entry begins with the name of a parameter"""
 
     def __init__(self, differences: list[str]) -> None:
         super().__init__(f"the model or its sharding has changed: {additions.in_words(differences)}")
@@ -40,7 +40,7 @@ def obstacle() -> str | None:
 
 
 def has_flat_parameters(model: torch.nn.Module) -> bool:
-    """As under FSDP1, whose layers hold views of them."""
+    """True under FSDP1, whose layers hold views of flat parameters."""
     return bool(_units(model))
 
 
@@ -65,12 +65,12 @@ def state_of(
 ) -> dict[str, Any]:
     """Returns what `save` writes.
 
-    is_alone: all that this rank needs, for `load_alone`"""
+    is_alone: include all the state that this rank needs, for `load_alone`"""
     _reshard(model)
-    own, parameters = _rank(), saved_parameters(model, left_out)
-    writers = dict.fromkeys(parameters, own) if is_alone else _writers(model, parameters)
-    entries = {name: {"weights": stored(each).detach(), "states": {}} for name, each in parameters.items() if writers[name] == own}
-    names, rest = {id(each): name for name, each in parameters.items()}, []
+    rank, parameters = _rank(), saved_parameters(model, left_out)
+    writers = dict.fromkeys(parameters, rank) if is_alone else _writers(model, parameters)
+    entries = {name: {"weights": stored(each).detach(), "states": {}} for name, each in parameters.items() if writers[name] == rank}
+    names, optimizer_states = {id(each): name for name, each in parameters.items()}, []
     for number, optimizer in enumerate(optimizers):
         state = mapped(optimizer.state_dict(), torch.is_tensor, _as_stored)
         for key, parameter in () if optimizer in of_each_rank else _keyed_parameters(optimizer, state):
@@ -78,9 +78,9 @@ def state_of(
                 of_parameter = state["state"].pop(key)
                 if names[id(parameter)] in entries:
                     entries[names[id(parameter)]]["states"][number, key] = of_parameter
-        rest.append(state)
+        optimizer_states.append(state)
     extra = {name: layer.get_extra_state() for name, layer in model.named_modules() if _has_extra_state(layer)}
-    return {"writers": writers, "parameters": entries, "optimizers": rest, "buffers": _buffers(model), "extra": extra}
+    return {"writers": writers, "parameters": entries, "optimizers": optimizer_states, "buffers": _buffers(model), "extra": extra}
 
 
 def load(model: torch.nn.Module, optimizers: Sequence[Any], folder: Folder, left_out: Collection[int] = ()) -> list[str]:
@@ -169,7 +169,7 @@ def _check(saved: dict[str, Any], wanted: dict[str, Any]) -> None:
 
 
 def _units(model: torch.nn.Module) -> list[Any]:
-    """Returns the model's FSDP1 units. Asking for the roots sets up those that have not run yet."""
+    """Returns the model's FSDP1 units. Asking for the roots sets up the units that have not run yet."""
     from torch.distributed.fsdp import FullyShardedDataParallel
 
     FullyShardedDataParallel.fsdp_modules(model, root_only=True)
@@ -195,7 +195,8 @@ def saved_parameters(model: torch.nn.Module, left_out: Collection[int]) -> dict[
 
 
 def _writers(model: torch.nn.Module, parameters: dict[str, torch.Tensor]) -> dict[str, int]:
-    """The rank that saves this rank's shard of each. Views of one flat parameter stay together, since a file has whole storages."""
+    """Maps each parameter to the rank that saves this rank's shard of it. Views of one flat parameter stay together, since a file has
+    whole storages."""
     flat = {_memory(unit._handle.flat_param): _replicas_of_unit(unit) for unit in _units(model)}
     of_ddp = _replicas_under_ddp(model)
     chosen: dict[int, int] = {}  # by flat parameter
@@ -221,7 +222,7 @@ def _replicas_of_unit(unit: Any) -> Ranks:
 
 
 def _replicas_under_ddp(model: torch.nn.Module) -> dict[int, Ranks]:
-    """By a parameter's address. Where DDP ignores a trained one, clipping makes all of them differ."""
+    """Maps a parameter's address to its replicas. Where DDP ignores a trained parameter, clipping makes all parameters differ."""
     wrappers = [each for each in model.modules() if isinstance(each, DistributedDataParallel) and not ddp_ignored.trained(each.module)]
     groups = [(each, dist.get_process_group_ranks(each.process_group)) for each in wrappers]
     return {id(parameter): ranks for each, ranks in groups for parameter in each.parameters() if parameter.requires_grad}
@@ -233,7 +234,7 @@ def _replicas_on_mesh(parameter: Any) -> Ranks:
 
 
 def _buffers(model: torch.nn.Module) -> dict[tuple[str, str], torch.Tensor]:
-    """FSDP does not synchronize them, so each rank has its own."""
+    """FSDP does not synchronize buffers, so each rank has its own."""
     return {
         (path, name): stored(buffer).detach()
         for path, layer in model.named_modules()

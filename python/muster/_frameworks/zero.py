@@ -36,7 +36,7 @@ def obstacle(config: Mapping[str, Any]) -> str | None:
 
 @contextlib.contextmanager
 def saving_snapshot() -> Iterator[None]:
-    """Within it, an engine's save does not wait for the GPU. Its barriers are needless, since each rank has a folder of its own."""
+    """In this context, an engine's save does not wait for the GPU. Its barriers are needless, since each rank has a folder of its own."""
     with contextlib.closing(Patches()) as patches:
         if "deepspeed" in sys.modules:
             patches.skip(sys.modules["deepspeed.comm"], "barrier")
@@ -57,7 +57,7 @@ def _without_neighbors(value: Any, *_: Any, **__: Any) -> Any:
 
 
 def map_weights(folder: Folder, patches: Patches) -> None:
-    """Each rank reads the file of the weights twice. Under ZeRO it keeps none of its tensors, so a mapping does."""
+    """Each rank reads the file of the weights twice. Under ZeRO the rank keeps none of those tensors, so mapping the file is enough."""
 
     def load(plain: Callable[..., Any], f: Any, *more: Any, **named: Any) -> Any:
         is_weights = isinstance(f, str) and f.startswith(str(folder.path)) and f.endswith("model_states.pt")
@@ -76,7 +76,7 @@ def convert(folder: Folder, patches: Patches) -> None:
 
 
 def _convert(folder: Folder) -> str | None:
-    """In a new process, because the converter forks, and a rank may have started CUDA."""
+    """Converts in a new process, because the converter forks, and a rank may have started CUDA."""
     source = folder.path / (folder.path / "latest").read_text().strip()
     command = [sys.executable, "-m", "deepspeed.checkpoint.ds_to_universal", "--inject_missing_state"]
     command += ["--input_folder", str(source), "--output_folder", f"{source}_universal"]

@@ -9,7 +9,7 @@ import torch
 
 
 class Events:
-    """Ignores them, as a script without Muster does. `Training` describes each."""
+    """Ignores the events, as a script without Muster does. `Training` describes each event."""
 
     def begin(self, step: int, total: int | None) -> int:
         return step

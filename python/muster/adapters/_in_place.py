@@ -18,7 +18,7 @@ _T = TypeVar("_T")
 
 
 class InPlace(Events):
-    """One for all process groups of a training."""
+    """One instance serves all process groups of a training."""
 
     _run: Run
 

@@ -1,4 +1,4 @@
-"""Stands in for a `Run` towards the position in the data, in a script that is restarted as a whole."""
+"""Takes the place of a `Run` for the position in the data, in a script that is restarted as a whole."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .._state.perrank import PerRank
 
 
 class LoaderRun:
-    """What `DataPosition` needs of a `Run`. Without recovery in place, no batch is skipped, and none is kept to go back to."""
+    """What `DataPosition` needs of a `Run`. Without recovery in place, no batch is skipped, and none is kept for a rollback."""
 
     budget = 0
     tail_pending = _in_step = goes_back = False
@@ -31,7 +31,7 @@ class LoaderRun:
 
 
 class StrictFindings:
-    """Stands in for `Findings` where other batches than the first time prove that the snapshot's position no longer applies."""
+    """Replaces `Findings` where other batches than the first time prove that the snapshot's position no longer applies."""
 
     def __init__(self, findings: Findings, differs: Callable[[], None]) -> None:
         self._findings, self._differs = findings, differs

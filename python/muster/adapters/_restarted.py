@@ -22,7 +22,7 @@ _T = TypeVar("_T")
 
 
 class Restarted(Events):
-    """`begin` opens the snapshots, resumes from one and watches the script's objects. An adapter whose framework loads its
+    """`begin` opens the snapshots, resumes from a snapshot and watches the script's objects. An adapter whose framework loads its
     checkpoint earlier does that itself, from `open_snapshots` on."""
 
     def __init__(self, training: Any) -> None:
@@ -43,7 +43,7 @@ class Restarted(Events):
 
     @contextlib.contextmanager
     def following(self) -> Iterator[None]:
-        """Encloses the training. A generator that a `break` has closed does not end it, since the script may loop again."""
+        """Encloses the training. A generator that a `break` has closed does not end the training, since the script may loop again."""
         TrainingNotes.current = self.notes if self._reports else None
         try:
             yield
@@ -64,12 +64,12 @@ class Restarted(Events):
                 self.notes.ends()
 
     def open_snapshots(self) -> Snapshots | None:
-        """Called by all ranks, once they have their process group. None at the level "own checkpoint"."""
+        """Called by all ranks, once they have their process group. Returns None at the level "own checkpoint"."""
         training, was_opened, self._is_opened = self._training, self._is_opened, True
         if not was_opened and training._has_snapshots():
             reason = levels.reason_against(levels.Level.FROM_MEMORY, training.obstacles())
             if script.session and reason and reason == levels.reason_against(levels.Level.IN_PLACE, training._all_obstacles()):
-                reason = "of the same obstacle"  # which the run has named when it gave up recovery in place
+                reason = "of the same obstacle"  # which the run has named when it ruled out recovery in place
             self.obstacle = reason
             with identity.about(models_in(training.objects()).values(), training._data(), training.output_folder):
                 self.snapshots = Snapshots.claim(training.name, training.device, reason, training.output_folder, training._terms)
@@ -119,7 +119,7 @@ class Restarted(Events):
             raise
 
     def begin_stage(self, snapshots: Snapshots, step: int) -> None:
-        """Instead of `begin`, for a training that continues the snapshots of the one before, which has ended after this step."""
+        """Called instead of `begin` for a training that continues the snapshots of the previous one, which has ended after this step."""
         self.snapshots, self._is_opened, self._ends_here = snapshots, True, True
         snapshots.begins_stage(self._training.name, step)
         self._watch(snapshots)
@@ -139,7 +139,7 @@ class Restarted(Events):
             progress.resume()
 
     def commit_step(self, step: int, loss: Any, samples: float, tail: bool) -> None:
-        """loss: also a list of parts, whose sum it is"""
+        """loss: may be a list of parts, whose sum is the loss"""
         self._step, self._is_new_step = step, True
         identity.stepped()
         if self._reports:

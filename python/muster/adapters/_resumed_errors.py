@@ -18,7 +18,7 @@ PASSED, ERRED = "passed by rank %d", "raised by rank %d after step %d"  # subjec
 
 class ResumedErrors:
     """A step that an earlier process has passed raises no error of the script, unless by chance. So an error in a redone step counts
-    as a failed load, and a second one gives the snapshot up.
+    as a failed load, and a second such error discards the snapshot.
 
     is_outside: whether a peer, a network, a disk or memory has caused an error
     fail: reports a failed load with its tag, and ends the process

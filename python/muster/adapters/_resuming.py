@@ -25,7 +25,7 @@ def host_notes() -> Notes:
 
 
 def follow_own_saves() -> OwnSaves:
-    """For the training that has Muster's state."""
+    """Begins to track the script's own saves, for the training that has Muster's state."""
     own_saves.current = OwnSaves(_run_folder())
     return own_saves.current
 
@@ -71,7 +71,7 @@ def prefer_newer_in_place(run: Run, find_own_step: Callable[[], int], counts_fro
     saves, point = follow_own_saves(), Point.of(run.form)
     if not run.step and run.rank == 0:
         saves.begins(find_own_step())
-    if point and not any(gather(run._former is not None)):  # a survivor has trained since the master last compared them
+    if point and not any(gather(run._former is not None)):  # a survivor has trained since the master last compared the two states
         own_step, first_step = gather((find_own_step(), saves.first_step) if run.rank == 0 else None)[0]
         if not counts_from_own or first_step is not None:
             step = point.number + (first_step if counts_from_own else 0)

@@ -37,15 +37,15 @@ class MisfitError(InexactError):
 
 
 class ScriptObjects:
-    """Each process makes it at the same point, before the script's callbacks begin.
+    """Each process makes this object at the same point, before the script's callbacks begin.
 
-    is_sharded: the framework rewires the layers of `roots.models` in each step, so only those of the script's classes are walked
+    is_sharded: the framework rewires the layers of `roots.models` in each step, so only layers of the script's classes are walked
     further: by name, models that the framework does not save, such as an average
-    keeps_results: also a tensor that still belongs to the graph of its step, such as a recurrent state
+    keeps_results: also keep a tensor that still belongs to the graph of its step, such as a recurrent state
 
     collect: moves what the adapter keeps elsewhere into the roots, as its save does
     lacks: whether the script no longer has a slot of what the adapter collects
-    spares_generators: a load leaves random number generators alone, since it has the state of another rank
+    spares_generators: a load leaves random number generators alone, since the saved state is another rank's
     doubt: after `state`, a boolean on the GPU that is true if the state lacks a tensor which has changed for the first time
     """
 
@@ -59,7 +59,7 @@ class ScriptObjects:
         self._written: set[Slot] = set()
         self.collect: Callable[[], object] = lambda: None
         self.lacks: Callable[[Slot], bool] = lambda slot: False
-        self._names: dict[str, str] = {}  # of the classes and variables that the user has renamed
+        self._names: dict[str, str] = {}  # the new names of the classes and variables that the user has renamed
         self.spares_generators = False
         self.doubt: torch.Tensor | None = None
 
@@ -144,7 +144,7 @@ class ScriptObjects:
         return any(torch.is_tensor(each) and each.numel() > 1 for _, each in leaves(values))
 
     def follow_edit(self, state: Mapping[str, Any]) -> tuple[list[str], list[Slot]]:
-        """Before a load into an edited script. Returns lines for the user, and the saved slots that the script no longer has."""
+        """Called before a load into an edited script. Returns lines for the user, and the saved slots that the script no longer has."""
         nodes, slots = self.graph.nodes, [slot for each in state["entries"] for slot in each]
         self._names = edited.new_names({path for path, _ in slots}, nodes)
         firsts = state.get("firsts", {})
@@ -153,7 +153,7 @@ class ScriptObjects:
         return lines, [(path, key) for path, key in slots if edited.renamed(path, self._names) not in nodes or self.lacks((path, key))]
 
     def load_entries(self, entries: Mapping[Any, Any], data: Any = None) -> None:
-        """data: is about to be read again, so its own attributes and all random number generators keep their values"""
+        """data: an object that is about to be read again, so its own attributes and all random number generators keep their values"""
         nodes, spared = self.graph.nodes, f"{self.graph.paths.get(id(data))}."
         for slots in sorted(entries, key=lambda slots: bool(slots[0][1])):  # containers before their iterators
             raw, *large = entries[slots]
@@ -204,11 +204,11 @@ def _is_wiring(key: Any, value: Any) -> bool:
 
 def other_models(model: torch.nn.Module, owners: Sequence[Any], constant: Sequence[Any]) -> Models:
     """The models that the owners hold in addition to the trained one, by the names of their attributes."""
-    known = {id(each) for each in model.parameters()}
+    seen = {id(each) for each in model.parameters()}
     found: dict[str, torch.nn.Module] = {}
     for name, value in (item for owner in owners for item in getattr(owner, "__dict__", {}).items()):
         own = {id(each) for each in value.parameters()} if isinstance(value, torch.nn.Module) else set()
-        if own and not own & known and not any(value is each for each in constant):
+        if own and not own & seen and not any(value is each for each in constant):
             found[unused(name, found)] = value
-            known |= own
+            seen |= own
     return found

@@ -54,13 +54,13 @@ from ._which_training import Call
 
 VERSION = 1
 HEADER = "muster/training.json"
-ADAM_BYTES = 12  # of a trained element, with its two moments
-TRIED_AFTER = 3  # steps, if no snapshot has come before
+ADAM_BYTES = 12  # the size of a trained element with its two moments
+TRIED_AFTER = 3  # the steps after which the script's objects are test-loaded, if no snapshot has come before
 FAILED_SAVES, FIXED_SIZE = "failed snapshots", "fixed size"  # subjects of the host's notes
 FAILED_SAVES_MAX = 2  # in a row. A rank that fails alone may leave the others in a collective, which costs a restart each time
 SAME_SIZE = "the snapshot fits no other number of ranks, and the script has no checkpoint of its own"
 ENDED = "its training has ended"
-SMALL_FILES_BYTES = 1 << 20  # that a framework writes past `torch.save`
+SMALL_FILES_BYTES = 1 << 20  # room for the files that a framework writes without `torch.save`
 OF_AN_OUTAGE = ("timed out", "timeout", "connection", "out of memory", "no space left")
 SAVED_SETTINGS = "the job has changed, but the framework loads its own optimizer, so an edited learning rate or schedule may have no effect"
 MISFIT = "the saved state does not fit the script"
@@ -71,8 +71,8 @@ OTHER_KIND = "it was saved at another recovery level, or by another part of the 
 class Terms(NamedTuple):
     """Which snapshots a training can load.
 
-    is_bound_to_name: only those of a training of the same name
-    resizes_on_request: also those of another number of ranks, if the user has asked for this number
+    is_bound_to_name: only the snapshots of a training of the same name
+    resizes_on_request: also the snapshots of another number of ranks, if the user has asked for this number
     """
 
     is_bound_to_name: bool = False
@@ -85,17 +85,17 @@ USUAL_TERMS = Terms()
 class Snapshots:
     """All ranks call each method.
 
-    step, world_size: of the snapshot from which this process can resume; `step` is 0 without one
-    record: this rank's part of it, from `unpack` until `resumed`
-    output: after `unpack`, that of the snapshot if the script has named a new one after the time
+    step, world_size: describe the snapshot from which this process can resume; `step` is 0 without one
+    record: this rank's part of that snapshot, from `unpack` until `resumed`
+    output: the output folder; after `unpack`, the snapshot's folder if the script has named a new folder after the time
     stages: the name and the call of each of the script's consecutive loops, up to the current one
-    models: by stage, how the adapter lists its models; at first those of the snapshot
+    models: by stage, how the adapter lists its models; at first the snapshot's lists
     is_edited: the user has changed the job since the snapshot
     is_foreign: another run has saved the snapshot, so its folders are not this run's
     """
 
-    first: Snapshots | None = None  # of this process. Steps do not tell a later training from it
-    trainings = 0  # that this process has begun
+    first: Snapshots | None = None  # of this process's first training; step numbers do not tell a later training from it
+    trainings = 0  # how many trainings this process has begun
 
     @staticmethod
     def claim(identity: str, device: torch.device, obstacle: str | None = None, output: Any = None, terms: Terms = USUAL_TERMS) -> Snapshots | None:
@@ -111,9 +111,9 @@ class Snapshots:
         if obstacle:
             rank.say_level(levels.without_snapshots(obstacle))
             return None
-        found = store.claim("the framework's trainer")
-        Snapshots.first = Snapshots(found, f"{os.path.basename(sys.argv[0])} {identity}", device, output, terms) if found else None
-        if found:
+        claimed = store.claim("the framework's trainer")
+        Snapshots.first = Snapshots(claimed, f"{os.path.basename(sys.argv[0])} {identity}", device, output, terms) if claimed else None
+        if claimed:
             restarted_output.will_resume()
         return Snapshots.first
 
@@ -122,27 +122,27 @@ class Snapshots:
         self.models: list[Any] = []
         self.is_edited = self.is_foreign = False
         self._saved_edition = revision(), 0
-        self._tolerance = Patches()  # of added modules, from `unpack` until `resumed`
+        self._tolerance = Patches()  # tolerates added modules, from `unpack` until `resumed`
         self.output, self._working = OutputFolder.of(output), OutputFolder.of(None)
-        self._former: list[OutputFolder] = []  # these two, in the snapshot
+        self._former: list[OutputFolder] = []  # the snapshot's output and working folders
         self.run = LoaderRun()
         self.step, self.world_size = 0, self.run.world_size
         self.record: dict[str, Any] = {}
         self._folder: Folder | None = None
         self._objects: ScriptObjects | None = None
-        self._problem: str | None = None  # that this rank has found
+        self._problem: str | None = None  # the obstacle to further snapshots that this rank has found
         self._is_on = self._has_ended = self._is_wanted = self._has_tried = self._has_saved = self.is_saving = False
         self._files: dict[str, torch.Tensor] = {}
         self._call, self._name = Call.here(), identity  # the name of the snapshot's training
         self.stages: list[Any] = [[identity, self._call]]
         self._trial, self._unjudged_steps = Trial(self._tell), 0
         self._errors = ResumedErrors(self.run.rank, lambda error: _is_lost_peer(error) or _is_outage(error), self._fail_load)
-        self._signs: list[str] = []  # how this training differs from it
+        self._signs: list[str] = []  # how this training differs from the snapshot's training
         self._saves = _resuming.follow_own_saves()
-        self._has_own = False  # checkpoint of the script that may take the place of the snapshot
+        self._has_own = False  # the script has a checkpoint that may take the place of the snapshot
         self._own_path: Any = None
         self._is_loading = False  # from `unpack` until `resumed`
-        self._beginning: Callable[[], None] | None = None  # which waits for the end of the load
+        self._beginning: Callable[[], None] | None = None  # `Store.begins`, deferred until the end of the load
         self._settings: Hyperparameters | None = None
         self._follows_misfit = False  # the script's own checkpoint is being loaded, since the snapshot has not fitted
         self._misfit = ""  # why this training cannot load the state that the master has named
@@ -184,7 +184,7 @@ class Snapshots:
         is_one_of_several = is_started_by_shell()  # otherwise only the user can have changed the script's name or arguments
         if self._terms.is_bound_to_name and former_name != own_name:
             self._misfit = self._facts().change
-        found = signs(
+        differences = signs(
             other_script=is_one_of_several and former_script != own_script,
             other_name=former_name != own_name,
             other_folder=any(not each.is_same(self.output) for each in self._former[:1]),
@@ -195,7 +195,7 @@ class Snapshots:
             has_ended=ended,
             has_several=any(gather(note(SEVERAL).read(fetches=self.run.rank == 0))),
         )
-        self._signs = gather(found)[0]  # other ranks may have folders and loops of their own
+        self._signs = gather(differences)[0]  # other ranks may have folders and loops of their own
 
     def _drop(self, reason: str) -> None:
         """Training does not resume from the snapshot."""
@@ -215,12 +215,12 @@ class Snapshots:
     def prefer_newer(self, own_step: float, reshards: bool = False, own_path: Any = None) -> None:
         """Has the master decide between the snapshot, the script's own checkpoint and step 0, or end the run.
 
-        own_step: of the script's checkpoint; infinite if the file at `own_path` does not tell it"""
+        own_step: the step of the script's checkpoint; infinite if it cannot be read from the file at `own_path`"""
         self._own_path = own_path
         step = max(gather(own_step))
         if math.isinf(step) and self._store.choice.newest_step:
-            known = gather(None if self.run.rank else self._saves.step_of(own_path))[0]
-            step = step if known is None else known
+            noted_step = gather(None if self.run.rank else self._saves.step_of(own_path))[0]
+            step = step if noted_step is None else noted_step
         self._follow(step, 0 if reshards or not self.step else self.world_size)
 
     def _facts(self, **own: Any) -> Facts:
@@ -248,7 +248,7 @@ class Snapshots:
         self._store.leave_for_size([self.world_size], reason)
 
     def script_has_resumed(self, is_newer: bool) -> None:
-        """After `unpack`, for a loop that has loaded a checkpoint of its own, which only the snapshot's record shows.
+        """Called after `unpack`, for a loop that has loaded a checkpoint of its own, which only the snapshot's record shows.
 
         is_newer: that checkpoint is further than the snapshot"""
         self._has_own = True
@@ -269,7 +269,7 @@ class Snapshots:
         self._store.choice.leave(" ".join([tag, *([HAS_OWN] if self._has_own else []), reason]))
 
     def note_settings(self, objects: Mapping[str, Any]) -> None:
-        """Before a load. Where the script now constructs the optimizers and schedulers among these differently, its settings win."""
+        """Called before a load. Where the script now constructs an optimizer or a scheduler differently, the script's settings win."""
         self._settings = Hyperparameters(objects, self.run.world_size, is_first=True) if objects else None
 
     def constructed(self) -> str | None:
@@ -277,14 +277,14 @@ class Snapshots:
         return self._settings.saved if self._settings else None
 
     def override_settings(self, constructed: str | None) -> None:
-        """After a load."""
+        """Applies the script's edited settings after a load."""
         is_new_start = _resuming.host_notes().is_first_state(gather, self.record.get("settings"))
         lines = self._settings.override(constructed, is_new_start, self.is_edited) if self._settings else []
         for line in [SAVED_SETTINGS] if self.is_edited and not (self._settings and self._settings.has_optimizer) else lines:
             self.changed(line)
 
     def _follow_edit(self, objects: ScriptObjects) -> None:
-        """A saved value that has no place any more may have been renamed, and would begin anew in silence."""
+        """A saved value that has no place any more may have been renamed, and would be reset silently."""
         lines, lost = objects.follow_edit(self.record["objects"]) if self.is_edited and self.record.get("objects") else ([], [])
         lost, is_accepted = gather((lost, changes.are_accepted()))[0] if self.is_edited else (lost, True)
         if lost and not is_accepted:
@@ -309,13 +309,13 @@ class Snapshots:
         return self._folder
 
     def _meet_objects(self, objects: ScriptObjects) -> None:
-        """Once the record is unpacked and the script's objects are found, which adapters do in either order."""
+        """Called once the record is unpacked and the script's objects are found, which adapters do in either order."""
         if len(self.record.get("ended", ())) < len(self.stages):  # else the record is of a later stage
             objects.spares_generators = self.run.rank >= self.world_size
             self._follow_edit(objects)
 
     def _return_to_folders(self) -> None:
-        """The framework's state names files in them, such as its best checkpoint."""
+        """The framework's state names files in the snapshot's folders, such as its best checkpoint."""
         output, working = self._former or (self.output, self._working)
         if working.can_replace(self._working):
             os.chdir(working.path)
@@ -324,7 +324,7 @@ class Snapshots:
             self.output = output
 
     def placed(self, storage: Any, location: str) -> Any:
-        """As `map_location`."""
+        """Serves as `map_location`."""
         return storage.cuda() if location.startswith("cuda") and self._device.type == "cuda" else storage
 
     def resume_position(self, name: str) -> None:
@@ -334,7 +334,7 @@ class Snapshots:
 
     @property
     def folder(self) -> Folder:
-        """From `unpack` until `resumed`."""
+        """The snapshot's folder, from `unpack` until `resumed`."""
         assert self._folder
         return self._folder
 
@@ -410,7 +410,7 @@ class Snapshots:
             self._begin_store()
 
     def begins_stage(self, name: str, step: int) -> None:
-        """Instead of `begins`, for a further loop of the script, whose snapshots continue those of the loop before."""
+        """Called instead of `begins` for a further loop of the script, whose snapshots continue the previous loop's."""
         self.stages.append([f"{os.path.basename(sys.argv[0])} {name}", Call.here()])
         note(SEVERAL).write(b"noted", stores=self.run.rank == 0)
         note(UNFINISHED).write(b"noted", stores=self.run.rank == 0)
@@ -419,7 +419,7 @@ class Snapshots:
         self.run.positions.clear()
 
     def skips_stage(self) -> None:
-        """The snapshot is of a later stage, to which the script now goes on."""
+        """The snapshot is of a later stage, with which the script now continues."""
         stop.leave()
         process = os.getpid()
 
@@ -446,7 +446,7 @@ class Snapshots:
         self.run.findings.say(line)
 
     def _begin_store(self) -> None:
-        """The master then gives up all later states, so this waits until the load has succeeded."""
+        """The master then discards all later states, so this call waits until the load has succeeded."""
         beginning, self._beginning = self._beginning, None
         if beginning:
             beginning()
@@ -454,7 +454,7 @@ class Snapshots:
             self._store.say(levels.FROM_FILES.line())
 
     def hooks_are_set(self) -> None:
-        """Each process sets them before its first step, so they are no state."""
+        """Each process sets the script's hooks before its first step, so they are no state."""
         if self._objects:
             self._objects.begun()
 
@@ -467,7 +467,7 @@ class Snapshots:
         self._is_wanted = True
 
     def is_due(self, step: int) -> bool:
-        """Between two steps."""
+        """Called between two steps."""
         if step <= self.run.step:
             return False
         is_wanted, self._is_wanted, self.run.step = self._is_wanted, False, step
@@ -498,14 +498,14 @@ class Snapshots:
             stop.end(f"stopped after step {step}, {saved if is_saved else 'without a snapshot'}")
 
     def save(self, step: int, write: Callable[[Path], Any], last: bool = False) -> bool:
-        """Returns whether it could. An error skips this snapshot only.
+        """Returns whether the snapshot was taken. An error skips this snapshot only.
 
         write: saves the framework's checkpoint into the folder, and may return a dictionary of further entries for the record"""
         if not self._is_on:
             return False
         notes, began_ns, generators, files, failure = _resuming.host_notes(), time.monotonic_ns(), Defaults(self._device), {}, None
         failed = json.loads(notes.noted(FAILED_SAVES) or "[]")
-        if not self._has_tried:  # by an earlier process
+        if not self._has_tried:  # an earlier process may have noted failed saves
             self._has_tried, failed = True, max(gather(failed), key=len)
         random = generators.state_dict()
         progress.pause()
@@ -581,7 +581,7 @@ class Snapshots:
 
     def ends(self) -> None:
         """Called by any rank. The snapshots stay, since the rest of the script may fail. The note warns a restarted script that
-        skips this training, and begins with another that looks the same."""
+        skips this training, and begins with another training that looks the same."""
         if not self._has_ended:
             self._has_ended = True
             if not stop.is_over():  # else the script's handler of a signal has cut the training short
@@ -592,9 +592,9 @@ class Snapshots:
 
 
 def warn_of_ignored(model: torch.nn.Module) -> None:
-    found = ddp_ignored.trained(model) if rank.this().world_size > 1 else {}
-    if found:
-        cause = ddp_ignored.described(found)
+    ignored = ddp_ignored.trained(model) if rank.this().world_size > 1 else {}
+    if ignored:
+        cause = ddp_ignored.described(ignored)
         rank.say_for_all(f"a resume from the script's own checkpoint would give all ranks the values of rank 0, although {cause}")
 
 
@@ -614,10 +614,10 @@ def _is_outage(error: Exception) -> bool:
 
 
 def _has_ended(header: Mapping[str, Any], fetches: bool) -> bool:
-    """Called by all ranks. The storage knows best, since the note of a host that the run had left may be about an earlier training."""
+    """Called by all ranks. The stored note wins, since the note of a host that the run had left may be about an earlier training."""
     unfinished = note(UNFINISHED)
     stored = gather(unfinished.fetch() if fetches else None)[0]
     has_ended = (unfinished.read(fetches=False) if stored is None else stored) == b""
-    if "token" in header:  # of an earlier release
+    if "token" in header:  # only an earlier release writes a token
         has_ended |= note(f"void-{header['token']}").read(fetches) == ENDED.encode()
     return any(gather(has_ended))

@@ -32,7 +32,7 @@ class Training:
 
     Args:
         name: Tells this training from others of the same script, such as the model's class and the number of steps.
-        device: This rank's.
+        device: This rank's device.
         output_folder: Also tells trainings apart. Default: the working folder.
 
     Attributes:
@@ -129,7 +129,7 @@ class Training:
         return []
 
     def _tuned_objects(self) -> Mapping[str, Any]:
-        """Among these are the optimizers and schedulers whose settings the user may change."""
+        """Returns objects that include the optimizers and schedulers whose settings the user may change."""
         return self.objects()
 
     def _stop_early(self, step: int, reason: str) -> None:
@@ -140,7 +140,7 @@ class Training:
         return self._gives("save")
 
     def _noted_name(self) -> str:
-        """Under which the run's notes list this training's checkpoints."""
+        """The name under which the run's notes list this training's checkpoints."""
         return self.name
 
     def _script_objects(self) -> ScriptObjects:
@@ -157,7 +157,7 @@ class Training:
         Call it once the objects exist, and before DDP wraps the model.
 
         Args:
-            step: That of the checkpoint which the framework has found by itself.
+            step: The step of the checkpoint which the framework has found by itself.
             total: The step at which training ends.
         """
         return self._events.begin(step, total)
@@ -175,7 +175,7 @@ class Training:
         Args:
             step: The number of steps that are done now.
             loss: A number or a tensor, to display and to compare if the step is redone.
-            samples: In this step, over all ranks.
+            samples: The number of samples in this step, over all ranks.
             tail: An evaluation or a save follows. In place, set it on all ranks, and see `tail_pending`.
         """
         self._events.commit_step(step, loss, samples, tail)

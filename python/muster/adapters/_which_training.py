@@ -1,4 +1,4 @@
-"""How the training that is about to begin differs from that of a snapshot. The master tells from it whether they are the same."""
+"""How the training that is about to begin differs from a snapshot's. The master decides from this whether they are the same."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ STORES = ("STORE_FAST", "STORE_NAME", "STORE_DEREF", "STORE_GLOBAL")
 class Call(NamedTuple):
     """Digests of the place from which the script starts a training. It is stored as a list.
 
-    code: of the script's functions on the stack
-    offsets: of the calls in that code
-    turn: of the variables of the `for` loops around those calls
+    code: digest of the script's functions on the stack
+    offsets: digest of the calls' offsets in that code
+    turn: digest of the variables of the `for` loops around those calls
     """
 
     code: str

@@ -1,4 +1,4 @@
-"""A layer that saves and guards its state as those of Transformer Engine do under FP8's delayed scaling."""
+"""A layer that saves and guards its state as Transformer Engine's layers do under FP8's delayed scaling."""
 
 import os
 import pickle

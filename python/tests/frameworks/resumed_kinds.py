@@ -1,4 +1,4 @@
-"""Loops in `muster.resumable` as people write them. The argument names one, and each makes 12 steps."""
+"""Loops in `muster.resumable` as people write them. The argument names a loop, and each loop makes 12 steps."""
 
 import copy
 import io
@@ -104,7 +104,7 @@ def groups_in_a_variable():
 
 
 def stages():
-    """The second stage depends on the weights and on a variable that the first has left, and ends with a `break`."""
+    """The second stage depends on the weights and on a variable that the first stage has left, and ends with a `break`."""
 
     def train(optimizer, scale, count):
         for number, rows in enumerate(resumable(DataLoader(data, 4, shuffle=True))):

@@ -1,4 +1,4 @@
-"""Lightning's adapter on ranks that are forks of this process. An exception on all of them stands for the end of a group."""
+"""Lightning's adapter on ranks that are forks of this process. An exception on all ranks stands for the end of a group."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class Killed(BaseException):
 
 
 class Job:
-    """groups: the world size of each, and the step in which it ends; None for the last"""
+    """groups: the world size of each group, and the step in which it ends; None for the last group"""
 
     def __init__(self, rank: int, groups: list[tuple[int, int | None]]) -> None:
         stateless(self)
@@ -50,7 +50,7 @@ class Job:
         self.seen: list[int] = []
 
     def train(self, function: Any, *_: Any, **__: Any) -> None:
-        """Instead of `adapters.train`."""
+        """Replaces `adapters.train`."""
         run, step = None, 0
         for generation, (size, ends_in) in enumerate(self.groups, 1):
             if self.rank >= size:

@@ -111,7 +111,7 @@ def weights(level: str | None, loader: str, size: int = 1, after: int = 0, dies_
             enter(level, job, size, patches)
             for _ in range(earlier_fits):
                 lightning.Trainer(max_epochs=1, enable_checkpointing=False, **quiet).fit(Model(job), LOADERS[loader]())
-            torch.manual_seed(after)  # a resume must not depend on it
+            torch.manual_seed(after)  # a resume must not depend on this seed
             model, trainer = Model(job), lightning.Trainer(max_epochs=3, callbacks=[saver], val_check_interval=checks or None, **quiet)
             trainer.fit(model, LOADERS[loader](), DataLoader(ROWS, 12) if checks else None, ckpt_path=saved / f"step={after}.ckpt" if after else None)
         print(*job.lines, sep="\n", flush=True)

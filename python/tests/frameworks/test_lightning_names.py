@@ -1,4 +1,4 @@
-"""The list of Lightning's private names is true and complete, and a release that lacks one is not recovered in place."""
+"""The list of Lightning's private names is true and complete, and a release that lacks a name is not recovered in place."""
 
 from __future__ import annotations
 

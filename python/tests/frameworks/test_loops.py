@@ -1,4 +1,4 @@
-"""Loops of many shapes, interrupted at each of their marks in one process. A stand-in for `Run` keeps copies of the state."""
+"""Loops of many shapes, interrupted at each of their marks in one process. A fake `Run` keeps copies of the state."""
 
 from __future__ import annotations
 
@@ -368,7 +368,7 @@ def test_a_generator_that_remembers_more_is_not_followed(name: str) -> None:
 
 
 def test_the_names_in_stored_checkpoints_stay(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Checkpoints pickle these names. If one has to move, the old one must still lead to it."""
+    """Checkpoints pickle these names. If a definition has to move, its old name must still lead to it."""
     found, plain = set(), whole_copies._Reader.find_class
 
     def find_class(reader: Any, module: str, name: str) -> Any:

@@ -1,4 +1,4 @@
-"""Stops and torn checkpoints of scripts that are restarted as a whole, in one forked rank with a stand-in for its agent."""
+"""Stops and torn checkpoints of scripts that are restarted as a whole, in one forked rank with a fake agent."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def rank(work: Callable[[], object], generation: int = 1) -> int:
 
 
 def tell(kind: str) -> None:
-    """As the agent does: the message, which another thread reads, and the signal."""
+    """Stops the rank as the agent does: by a message, which another thread reads, and by the signal."""
     reader = threading.Thread(target=stop._stop._told, args=(kind,))
     reader.start()
     reader.join()

@@ -1,6 +1,6 @@
 """Frameworks resume from snapshots with the result of an undisturbed run without Muster.
 
-Ranks are forks, each on a host of its own, and a folder stands in for their agents. The tests named `on_gpus` need the emulator.
+Ranks are forks, each on a host of its own, and a folder replaces their agents. The tests named `on_gpus` need the emulator.
 """
 
 import gc
@@ -39,7 +39,7 @@ HANG_SECONDS = 150
 
 
 class FolderChoice(choice.Choice):
-    """Stands in for the master, with one state that has never failed to load. `TrainedWorkTest` has the real rule."""
+    """A fake master, with one state that has never failed to load. `TrainedWorkTest` has the real rule."""
 
     def ask(self, facts):
         if "has_several" in facts.signs and any(each.startswith("other_") for each in facts.signs):
@@ -322,7 +322,7 @@ def test_another_number_of_ranks_keeps_the_global_batch(tmp_path, stage):
     job = Job(tmp_path / "grown", f"trainer {stage} steady").start(4).start(8, ranks=4).start(ranks=4)
     assert "world sizes [1, 2, 4, 8]" in job.output()
     assert job.steps() == [*range(1, 5), *range(3, 9), *range(7, 12)]
-    assert job.result()["losses"][:-1] == pytest.approx(calm.result()["losses"][:-1], rel=1e-5)  # the last has a sum of one rank
+    assert job.result()["losses"][:-1] == pytest.approx(calm.result()["losses"][:-1], rel=1e-5)  # the last loss has the sum of one rank
 
 
 def test_state_that_cannot_be_restored_skips_the_snapshots_and_the_newer_checkpoint_wins(tmp_path):

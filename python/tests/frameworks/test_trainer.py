@@ -1,5 +1,5 @@
-"""Trainer's adapter on two ranks that are forks of this process. An exception on both stands for a kill, after which one of them
-builds the script's objects anew."""
+"""Trainer's adapter on two ranks that are forks of this process. An exception on both stands for a kill, after which one rank
+builds the script's objects again."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ class Job:
             raise Killed
 
     def train(self, function: Any, *_: Any, **__: Any) -> Any:
-        """Instead of `adapters.train`. Raises Killed on the rank that dies."""
+        """Replaces `adapters.train`. Raises Killed on the rank that dies."""
         generators = torch.get_rng_state(), random.getstate()
         while True:
             torch.set_rng_state(generators[0])

@@ -21,12 +21,12 @@ class Batches:
     """Supplies the batches of one call of `fit`, through all its groups.
 
     passes: how often the loader was begun. Lightning may do so twice in an epoch
-    repeats_last: a hook wants the step's last batch in the tail, so the position stays before it until then
+    repeats_last: a hook wants the step's last batch in the tail, so the position stays before that batch until the tail
     """
 
     def __init__(self, package: Package, trainer: Any) -> None:
         self._package, self._trainer = package, trainer
-        self._prepared: dict[tuple[int, str], tuple[Any, Any, tuple[int, int]]] = {}  # the script's loader, Lightning's, and for which rank
+        self._prepared: dict[tuple[int, str], tuple[Any, Any, tuple[int, int]]] = {}  # given and prepared loader, `_place`
         self._position = DataPosition()
         self._fit = package.fits
 
@@ -40,7 +40,7 @@ class Batches:
             position.value.load_state_dict = lambda _: None
         run.register(data=position)
         self.passes, self.repeats_last = 0, False
-        self._waits = bool(run.step)  # for the restored position
+        self._waits = bool(run.step)  # no batch is delivered until the position is restored
         self._place = run.rank, run.world_size
         self._delivered = self._skipped = 0
         self._continues = False
@@ -126,7 +126,7 @@ class Batches:
         return before
 
     def position(self) -> dict[str, Any] | None:
-        """For the script's own checkpoint. None while no pass is open."""
+        """Returns the position for the script's own checkpoint, or None while no pass is open."""
         position = self._trainer.fit_loop._combined_loader is not None and self._for_checkpoints.state_dict()
         place = {"epoch": self._trainer.current_epoch, "passes": self.passes, "position": position}
         return {"data": self._description(), **place} if position else None
@@ -138,8 +138,8 @@ class Batches:
         return self._fit, *kinds, length_of(loader), self.samples(), getattr(loader, "num_workers", 0)
 
     def return_to(self, saved: dict[str, Any], done: int) -> bool:
-        """Goes to a `position`, unless it is one in other data. Returns whether it has. After the end of the saved pass, the next
-        one has yet to be begun.
+        """Goes to a saved `position`, and returns False if that position is in other data. After the end of the saved pass, the next
+        pass has yet to be begun.
 
         done: the batches of this epoch that the loop has had, by Lightning's count"""
         if saved["data"] != self._description() or done not in (0, saved["position"]["batches"]):
@@ -157,12 +157,12 @@ class Batches:
         self.count_from(batches)
 
     def count_from(self, batches: int) -> None:
-        """Tells the fetcher how many batches of this epoch the loop has had."""
+        """Sets the fetcher's count of how many batches of this epoch the loop has had."""
         if self._fetcher.length is not None:
             self._fetcher.fetched, self._fetcher.done = batches, batches >= self._fetcher.length
 
     def samples(self) -> int:
-        """In a batch of this rank; 0 if the loader does not say."""
+        """Returns this rank's batch size, or 0 if the loader specifies none."""
         loader = self._loader()
         return getattr(loader, "batch_size", None) or getattr(getattr(loader, "batch_sampler", None), "batch_size", None) or 0
 

@@ -18,8 +18,8 @@ from .package import Package
 class CheckpointFiles:
     """Rank 0 knows which files there were at each step. Any other file is from a step that is being redone.
 
-    A saved state may be old, and another run may have used the folder since. Then only the files count that this host has
-    written; others keep their content, and the new checkpoint gets a suffix.
+    A saved state may be old, and another run may have used the folder since. Then only the files that this host has
+    written are overwritten; other files keep their content, and the new checkpoint gets a suffix.
     """
 
     def __init__(self, package: Package, trainer: Any, run: Run, patches: Patches) -> None:

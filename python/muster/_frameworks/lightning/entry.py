@@ -1,6 +1,6 @@
 """One entry into `fit`, which lasts as long as one process group.
 
-Every rank takes Lightning's way from the start of `fit` to the start of its loop, with the counters at 0. There Muster
+Every rank runs Lightning's code from the start of `fit` to the start of its loop, with the counters at 0. There Muster
 restores the state, and the rest of the interrupted epoch runs. Loops, callbacks, the datamodule and the precision plugin load
 their own `state_dict`. `fit(ckpt_path=...)` itself would begin the epoch's data anew and drop the epoch's metrics.
 """
@@ -54,7 +54,7 @@ class Entry:
     def begin(self, start: FirstStart | None) -> None:
         """Returns where an epoch begins, or where the loop is done.
 
-        start: at step 0"""
+        start: None after step 0"""
         trainer, run = self._trainer, self._run
         if start:
             self._files.load(start.recall("files", self._files.state))
@@ -138,7 +138,7 @@ class Entry:
         return Fraction(before, now)
 
     def _load(self, shared: dict[str, Any], own: dict[str, Any]) -> list[str]:
-        """Returns the names of what is lost."""
+        """Returns the names of the values that could not be restored."""
         self._counters.load(shared["counters"])
         self._flags.load(shared["flags"])
         ddp.set_syncs_buffers(self._trainer.strategy.model, shared.get("syncs_buffers", True))
@@ -150,7 +150,7 @@ class Entry:
         return lost + self._own.load(copy.deepcopy(own["own"]))
 
     def _start_epoch_again(self, with_hooks: bool) -> None:
-        """The hooks may set what no state has, such as the epoch of a dataset. What they do to the state is undone."""
+        """The hooks may set unsaved values, such as the epoch of a dataset. Their changes to the saved state are undone."""
         trainer, call = self._trainer, self._package.part("trainer.call")
         if not with_hooks:
             if trainer.progress_bar_callback:
@@ -189,7 +189,7 @@ class Entry:
         fit.on_iteration_done()
 
     def _convert_counters(self, factor: Fraction) -> None:
-        """They count the batches of one rank."""
+        """Lightning's counters count the batches of one rank."""
         progress, batches = self._trainer.fit_loop.epoch_loop.batch_progress, self._trainer.num_training_batches
         whole = progress.is_last_batch and batches != float("inf")
         current = batches if whole else min(batches, int(progress.current.ready * factor))

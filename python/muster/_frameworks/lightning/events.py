@@ -25,7 +25,7 @@ from . import own_checkpoints
 from .package import Package
 from .sigterm import Sigterm
 
-METRICS = "muster_metrics"  # in the checkpoint of a stop: the end of the epoch may read those of a validation that is not repeated
+METRICS = "muster_metrics"  # in the checkpoint of a stop: the end of the epoch may read the metrics of a validation that is not repeated
 
 
 def install(package: Package) -> None:
@@ -207,7 +207,7 @@ def _save_as_usual(saver: Any, trainer: Any) -> str:
 
 
 def _save_beside_last(saver: Any, trainer: Any) -> str:
-    """With public names only. `ckpt_path="last"` takes the newest file whose name begins so."""
+    """Uses only public names. `ckpt_path="last"` takes the newest file whose name begins so."""
     path = str(saver.format_checkpoint_name({}, f"{saver.CHECKPOINT_NAME_LAST}-{trainer.global_step}"))
     trainer.save_checkpoint(path)
     return path

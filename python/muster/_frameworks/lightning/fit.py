@@ -1,4 +1,4 @@
-"""One call of `Trainer.fit`, through all the process groups that it lives to see."""
+"""One call of `Trainer.fit`, through all the process groups that the process joins."""
 
 from __future__ import annotations
 
@@ -133,7 +133,7 @@ class Fit:
             trainer.progress_bar_callback.enable()
 
     def _save_config_once(self, run: Run, start: FirstStart | None) -> None:
-        """The SaveConfigCallback of LightningCLI refuses a file that exists. For that of another run the refusal stands."""
+        """The SaveConfigCallback of LightningCLI refuses a file that exists. The refusal stands for another run's file."""
         trainer = self._trainer
         for callback in (each for each in trainer.callbacks if hasattr(each, "already_saved")):
             name = getattr(callback, "config_filename", "")

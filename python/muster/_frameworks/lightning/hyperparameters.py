@@ -10,13 +10,13 @@ OWNERS = {"hyper_parameters": "lightning_module", "datamodule_hyper_parameters":
 
 
 def dump(trainer: Any) -> Any:
-    """Lightning's checkpoint, with stand-ins for the arguments."""
+    """Lightning's checkpoint, with placeholders for the arguments."""
     checkpoint, arguments = trainer._checkpoint_connector.dump_checkpoint(False), Arguments()
     checkpoint.update({key: arguments.hide(checkpoint[key]) for key in OWNERS if key in checkpoint})
     return checkpoint
 
 
 def reveal(trainer: Any, checkpoint: dict[str, Any]) -> None:
-    """For the script's `on_load_checkpoint`. Lightning itself does not read them in a resume."""
+    """Puts the arguments back for the script's `on_load_checkpoint`. Lightning itself does not read them in a resume."""
     for key in OWNERS.keys() & checkpoint.keys():
         checkpoint[key] = Arguments().reveal(checkpoint[key], getattr(getattr(trainer, OWNERS[key]), "hparams", None))

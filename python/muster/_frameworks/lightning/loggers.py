@@ -1,7 +1,7 @@
 """Keeps one version folder for a run, in which each value is logged once.
 
-A marker file in the folder names the run, so that any later rank 0 finds it. The record of rank 0 says how long the logs
-were, and a recovery cuts off what follows, because those steps are computed and logged again.
+A marker file in the folder names the run, so that any later rank 0 finds it. The record of rank 0 holds the lengths of the
+logs, and a recovery cuts off the later entries, because those steps are computed and logged again.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ def _marked_version(logger: Any) -> int | None:
 def find_own_folders(package: Package, continues: Callable[[], bool]) -> None:
     """Lets the loggers of a new process continue in the folder of this run.
 
-    continues: whether another process of the run may have logged what this one is about to log"""
+    continues: whether another process of the run may have logged what this process is about to log"""
     for logger in (package.root.loggers.TensorBoardLogger, package.root.loggers.CSVLogger):
 
         @LASTING.around(logger, "_get_next_version")
@@ -66,7 +66,7 @@ def find_own_folders(package: Package, continues: Callable[[], bool]) -> None:
 
 
 def name_event_files(package: Package) -> None:
-    """For recovery in place."""
+    """Appends the run's id to the names of event files, for recovery in place."""
 
     @LASTING.around(package.part("trainer.connectors.logger_connector.logger_connector")._LoggerConnector, "configure_logger")
     def add_suffix(configure: Callable[[Any, Any], None], self: Any, logger: Any) -> None:
@@ -114,7 +114,7 @@ class _Table:
 
 
 class _Events:
-    """The event files of a TensorBoardLogger. Those of this run end with its id, and no others are touched."""
+    """The event files of a TensorBoardLogger. This run's files end with the run's id, and no others are touched."""
 
     def __init__(self, logger: Any, patches: Patches) -> None:
         self._writer, self._folder = logger.experiment, logger.log_dir
@@ -123,7 +123,7 @@ class _Events:
             self._writer.close()  # the next event opens a new file
             self._writer.filename_suffix += self._suffix
         self._sizes: dict[str, int] | None = None
-        self._sees_writes = hasattr(self._writer, "_get_file_writer")  # of PyTorch or tensorboardX; it only saves listing the files
+        self._sees_writes = hasattr(self._writer, "_get_file_writer")  # in PyTorch and tensorboardX; the patch only avoids listings
         if self._sees_writes:
             patches.wrap(self._writer, "_get_file_writer", self._writes)
 
@@ -161,7 +161,7 @@ class Logs:
         kinds = {stock.TensorBoardLogger: _Events, stock.CSVLogger: _Table}
         self._logs: dict[str, Any] = {}
         for index, logger in enumerate(trainer.loggers):
-            kind = next((kind for known, kind in kinds.items() if isinstance(logger, known)), None)
+            kind = next((kind for base, kind in kinds.items() if isinstance(logger, base)), None)
             if kind:
                 _agree_on_version(logger, entered)
             if kind and "://" not in logger.log_dir:
@@ -175,7 +175,7 @@ class Logs:
         return {"run": _run_id(), "lengths": {name: log.length() for name, log in self._logs.items()}}
 
     def is_own(self, state: dict[str, Any]) -> bool:
-        """Whether this run has written it, and not another one whose checkpoint it continues."""
+        """Whether the state is from this run, and not from another run whose checkpoint it continues."""
         return bool(state["run"] == _run_id())
 
     def load(self, state: dict[str, Any]) -> None:
@@ -186,7 +186,7 @@ class Logs:
 
 class RestartedLogs:
     """The loggers of a Trainer that resumes from memory. Only a snapshot marks their folders, so a restart at step 0 gets new ones.
-    `muster._loggers` sees to the event files."""
+    `muster._loggers` handles the event files."""
 
     def __init__(self, package: Package, trainer: Any, patches: Patches) -> None:
         stock = package.root.loggers
@@ -206,7 +206,7 @@ class RestartedLogs:
 
 
 def _needing_no_help(stock: Any) -> tuple[type, ...]:
-    """`muster._loggers` keeps one run in the libraries behind two of them."""
+    """`muster._loggers` keeps one run in the libraries behind MLFlowLogger and WandbLogger."""
     return (stock.logger.DummyLogger, *((stock.MLFlowLogger, stock.WandbLogger) if STORAGE_VARIABLE in os.environ else ()))
 
 

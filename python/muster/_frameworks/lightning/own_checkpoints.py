@@ -1,6 +1,6 @@
 """Makes Lightning resume with the batch and the random numbers that would have come next.
 
-By itself it counts the batches of a resumed epoch on, but reads them from the epoch's start: it trains on the first ones
+By itself, Lightning continues the batch count of a resumed epoch, but reads from the epoch's start: it trains on the first batches
 twice and never on the last ones.
 """
 
@@ -30,7 +30,7 @@ from .batches import Batches
 
 KEY = "muster_random_states"  # in a checkpoint
 SIGNED_FOR = b"lightning-position"
-KNOWN = (DistributedSampler, SequentialSampler)  # their order depends on the epoch alone
+KNOWN_ORDERS = (DistributedSampler, SequentialSampler)  # their order depends on the epoch alone
 
 
 def count_in(checkpoint: dict[str, Any], counts_batches: bool = False) -> int:
@@ -39,7 +39,7 @@ def count_in(checkpoint: dict[str, Any], counts_batches: bool = False) -> int:
 
 
 def step_of(checkpoint: Any, counts_batches: bool = False) -> float:
-    """Returns the step of the checkpoint at this path. One that cannot be read from here counts as newer than any snapshot."""
+    """Returns the step of the checkpoint at this path. A checkpoint that cannot be read from here counts as newer than any snapshot."""
     if not checkpoint:
         return 0
     path = Path(checkpoint)
@@ -86,7 +86,7 @@ def _restore(state: dict[str, Any]) -> None:
 def mend(trainer: Any, fetcher: Any, states: list[Any] | None, batches: Batches | None, say: Callable[[str], None]) -> None:
     """Called before the first batch of a resumed fit.
 
-    states: from its checkpoint, if `gather_states` has made some
+    states: the result of `gather_states`, if the checkpoint has one
     batches: None unless Muster feeds the loop
     say: prints a line once for all ranks"""
     done, loaders = trainer.fit_loop.epoch_loop.batch_progress.current.ready, fetcher.combined_loader.flattened
@@ -120,7 +120,7 @@ def _repeated(done: int, why: str) -> str:
 
 
 class InPlace:
-    """Puts the states into the checkpoints of one group that recovers in place, and resumes from the one that `fit` has loaded.
+    """Puts the states into the checkpoints of one group that recovers in place, and resumes from the checkpoint that `fit` has loaded.
     `Events` does both for ranks that are restarted."""
 
     def __init__(self, trainer: Any, batches: Batches, run: Run) -> None:
@@ -136,7 +136,7 @@ class InPlace:
         patches.wrap(self._trainer.fit_loop.epoch_loop, "on_run_start", self._begin_epoch)
 
     def _gather(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
-        """The Trainer's save ends with a barrier, so all ranks get here, except after an error. The strategy's need not."""
+        """The Trainer's save ends with a barrier, so all ranks get here, except after an error. Only some may reach the strategy's save."""
         self._to_save = None if sys.exc_info()[1] else gather_states(self._batches)
         return plain(*arguments, **named)
 
@@ -161,7 +161,7 @@ class InPlace:
 
 def _has_known_order(loader: Any) -> bool:
     """A subclass may resume by itself, and would skip twice."""
-    return type(loader) is DataLoader and type(loader.batch_sampler) is BatchSampler and type(loader.batch_sampler.sampler) in KNOWN
+    return type(loader) is DataLoader and type(loader.batch_sampler) is BatchSampler and type(loader.batch_sampler.sampler) in KNOWN_ORDERS
 
 
 def _skip(loader: Any, fetcher: Any, batches: int) -> None:

@@ -22,18 +22,18 @@ class Sigterm:
         self._trainer, self._patches = trainer, patches
         self._error = importlib.import_module(f"{package}.utilities.exceptions").SIGTERMException(128 + signal.SIGTERM)
         self._package = package
-        self._scripts = signals.handler_of(signal.SIGTERM)
+        self._script_handler = signals.handler_of(signal.SIGTERM)
         self._was_handled = False
 
     def install(self) -> None:
         """Call it once Lightning has set its handlers, if it sets any."""
         current = signals.handler_of(signal.SIGTERM)
         is_lightnings = type(current).__module__.startswith(f"{self._package}.")
-        if threading.current_thread() is not threading.main_thread() or not (is_lightnings or current == self._scripts):
+        if threading.current_thread() is not threading.main_thread() or not (is_lightnings or current == self._script_handler):
             return
-        if callable(self._scripts):
+        if callable(self._script_handler):
             self._patches.wrap(self._trainer.fit_loop.epoch_loop, "on_advance_end", self._end_batch)
-            self._patches.callback(signal.signal, signal.SIGTERM, self._scripts)
+            self._patches.callback(signal.signal, signal.SIGTERM, self._script_handler)
             signal.signal(signal.SIGTERM, self._handle)
         else:
             self._patches.enter_context(signals.sigterm_raises(self._error))
@@ -42,7 +42,7 @@ class Sigterm:
 
     def _handle(self, number: int, frame: FrameType | None) -> None:
         self._was_handled = True
-        self._scripts(number, frame)
+        self._script_handler(number, frame)
 
     def _end_batch(self, plain: Callable[..., None], *arguments: Any) -> None:
         """The hooks of one more batch get to see what the script's handler has done."""

@@ -84,7 +84,7 @@ class LightningSnapshots:
         warnings.filterwarnings("ignore", ".*resuming from a checkpoint that ended before the epoch ended")
 
     def _return_to_folders(self, states: dict[str, Any]) -> None:
-        """`ModelCheckpoint` forgets its best models if its folder has another name, as that of a logger or of the time has."""
+        """`ModelCheckpoint` forgets its best models if its folder has another name, as when it is named after a logger or the time."""
         for saver in self._trainer.checkpoint_callbacks:
             folder = states.get(saver.state_key, {}).get("dirpath")
             if gather(bool(folder) and ("://" in folder or os.path.isdir(folder)))[0]:

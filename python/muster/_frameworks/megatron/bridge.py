@@ -15,8 +15,8 @@ from .core import CoreTraining, Function, step_in
 
 SECTIONS = ("checkpoint", "train", "dataset", "optimizer", "ddp", "dist", "model")
 RENAMED = {"num_experts": "num_moe_experts"}  # from Megatron-LM's names
-# The state of these is not in the sharded state dicts, or needs a load of its own.
-SETTINGS = (
+# With these settings, some state is not in the sharded state dicts, or needs a load of its own.
+UNSUPPORTED = (
     *("peft", "dpo", "inprocess_restart.enabled", "validation.skip_train", "ddp.use_megatron_fsdp", "dist.use_torch_fsdp2"),
     *("dist.use_decentralized_pg", "ddp.fp8_param_gather", "ddp.fp4_param_gather", "optimizer.optimizer_cpu_offload"),
     *("checkpoint.custom_manager_class", "checkpoint.non_persistent_ckpt_type", "model.teacher", "model.restore_modelopt_state"),
@@ -57,7 +57,7 @@ class BridgeTraining(CoreTraining):
     # ---- for the driver
 
     def obstacles(self) -> Iterator[Obstacle]:
-        for path in filter(self._at, SETTINGS):
+        for path in filter(self._at, UNSUPPORTED):
             yield Obstacle(f"Muster takes no snapshots of Megatron Bridge with {path}")
         if _module("gtp").is_gtp_remat_active(self._at("model")):
             yield Obstacle("Muster takes no snapshots of Megatron Bridge with rematerialized weights")
@@ -118,8 +118,8 @@ class BridgeTraining(CoreTraining):
         return built
 
     def _should_load_checkpoint(self, plain: Function, *arguments: Any, **named: Any) -> bool:
-        """A snapshot has all weights, so nothing is read from the storage if it is the newer one. With an obstacle, only Bridge's load
-        can tell the step. Bridge builds its data loaders next, from the samples that it has consumed."""
+        """A snapshot has all weights, so nothing is read from the storage if the snapshot is newer. With an obstacle, only Bridge's load
+        gives the step. Bridge builds its data loaders next, from the samples that it has consumed."""
         if not any(self.obstacles()):
             self._begin(self._made, self._step_to_load())
         if not self._global.train_state.step:

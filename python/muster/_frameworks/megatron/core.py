@@ -24,7 +24,7 @@ Function = Callable[..., Any]
 # A snapshot fits one model and one layout, and must not override a later request to load something else.
 NAMING = ("num_layers", "hidden_size", "num_experts", "tensor_model_parallel_size", "pipeline_model_parallel_size")
 NAMING_IF_SET = ("virtual_pipeline_model_parallel_size", "expert_model_parallel_size", "ckpt_step", "override_ckpt_iteration")
-REPLICAS_OF_ONE_BUCKET_SIZE = 40  # beyond them, Megatron's default size of a bucket grows with their number
+REPLICAS_OF_ONE_BUCKET_SIZE = 40  # with more replicas, Megatron's default size of a bucket grows with their number
 TRACKER, TRAIN_STATE = "latest_checkpointed_iteration.txt", "latest_train_state.pt"  # both name the newest checkpoint in their folder
 
 
@@ -116,7 +116,7 @@ class CoreTraining(Training):
     # ---- the loop's calls
 
     def _reads_train_state(self) -> bool:
-        """Whether the loop prefers that tracker to the text."""
+        """Whether the loop prefers the file `TRAIN_STATE` to `TRACKER`."""
         return True
 
     def _step_to_load(self) -> int:
@@ -144,7 +144,7 @@ class CoreTraining(Training):
         return result
 
     def _loss_of(self, losses: Mapping[str, Any]) -> Any:
-        """Only the last stage of a pipeline has it, and a run shows that of any rank."""
+        """Only the last stage of a pipeline has the loss, and a run shows the loss of any rank."""
         from megatron.core import parallel_state
 
         loss = losses.get("lm loss", next(iter(losses.values()), None))

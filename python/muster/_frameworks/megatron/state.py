@@ -25,7 +25,7 @@ LAYER, EXPERT = re.compile(r"(?<=layers\.)\d+"), re.compile(r"(?<=local_experts\
 class MegatronState:
     """All ranks call its methods together, between two steps.
 
-    chunks: of the model, within their data-parallel wrappers"""
+    chunks: the model's chunks, within their data-parallel wrappers"""
 
     def __init__(self, chunks: list[Any], optimizer: Any, scheduler: Any) -> None:
         self.chunks, self.optimizer, self._scheduler = chunks, optimizer, scheduler
@@ -86,8 +86,8 @@ def _tensors(sharded: Any) -> list[Any]:
 
 
 def _names(sharded: dict[str, Any]) -> dict[str, tuple[str, tuple[int, ...]]]:
-    """For `muster checkpoints export`: by its name in the model without any parallelism, the key of each tensor, and its indices on
-    the axes along which Megatron stacks layers and experts."""
+    """Maps each tensor's name in the model without any parallelism to its key, and to its indices on the axes along which Megatron
+    stacks layers and experts. `muster checkpoints export` needs this map."""
     names = {}
     for name, value in (item for part, chunk in sharded.items() if part.startswith("model") for item in chunk.items()):
         for tensor in _tensors([value])[:1]:

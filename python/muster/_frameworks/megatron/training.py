@@ -13,7 +13,7 @@ from ...adapters import Obstacle
 from .core import CoreTraining, Function
 from .settings import Settings, call
 
-# The state of these is not in the sharded state dicts, or needs a load of its own.
+# With these settings, some state is not in the sharded state dicts, or needs a load of its own.
 UNSUPPORTED = (
     *("use_megatron_fsdp", "use_torch_fsdp2", "use_legacy_models", "fp8_param_gather", "fp4_param_gather", "moe_use_upcycling"),
     *("perform_rl_step", "dataloader_save", "skip_train", "ckpt_convert_format", "inprocess_restart"),
@@ -81,7 +81,7 @@ class MegatronTraining(CoreTraining):
         return built
 
     def _load_checkpoint(self, plain: Function, *arguments: Any, **named: Any) -> Any:
-        """A snapshot has all weights, so nothing is read from the storage if it is the newer one."""
+        """A snapshot has all weights, so nothing is read from the storage if the snapshot is newer."""
         self._begin(arguments[:3], self._step_to_load())
         if not self._counters:
             return plain(*arguments, **named)

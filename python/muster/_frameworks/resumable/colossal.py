@@ -1,6 +1,6 @@
 """What Colossal-AI's Booster keeps outside the model's parameters and the inner optimizer's state.
 
-Its own checkpoints gather the state and round the master weights to 16 bits, so a snapshot has each rank's shards instead.
+The Booster's own checkpoints gather the state and round the master weights to 16 bits, so a snapshot has each rank's shards instead.
 ZeRO's master weights are the inner optimizer's parameters, and need nothing here. Gemini keeps all weights in chunks.
 """
 
@@ -24,7 +24,7 @@ FLOAT16 = "colossalai.amp.naive_amp.mixed_precision_mixin.fp16"
 
 
 def scaling() -> list[tuple[Any, str]]:
-    """Returns the class and the name of the method that scales a loss, if the script has imported it."""
+    """Returns the class and the name of the method that scales a loss, if the script has imported that class."""
     return [(sys.modules[FLOAT16].FP16MixedPrecisionMixin, "pre_backward")] if FLOAT16 in sys.modules else []
 
 
@@ -67,7 +67,7 @@ class Boosted:
         for chunk, shard in zip(chunks, shards):
             for each in filter(None, (chunk, chunk.paired_chunk)):
                 each.payload.copy_(shard)
-                each.cpu_vis_flag = each.payload is each.cpu_shard  # else a pinned copy on the host would count as current
+                each.cpu_vis_flag = each.payload is each.cpu_shard  # or a pinned copy on the host would count as current
         for gemini in self._geminis:
             for parameter, chunk in gemini.param_to_chunk16.items():  # a load casts the optimizer's state to this type
                 parameter.data = parameter.data.to((chunk.paired_chunk or chunk).dtype)

@@ -1,6 +1,6 @@
 """Continues an epoch with another number of ranks or another batch size, so that each of its samples is used once.
 
-`DistributedSampler` deals one order among the ranks in turn, so the used samples are a beginning of that order at any size. They need
+`DistributedSampler` deals one order among the ranks in turn, so the used samples are a prefix of that order at any size. They need
 not fill whole batches of the new size. The rest of the epoch is therefore dealt from the order without its first few samples.
 """
 
@@ -23,8 +23,8 @@ COUNTING = (range, type(None))  # the loops whose turns are the same for any siz
 class Share(NamedTuple):
     """How one pass over a loader is dealt. It is stored as a tuple.
 
-    samples: of all ranks in one turn
-    left_out: at the beginning of the order
+    samples: how many samples all ranks together take in one turn
+    left_out: how many samples at the beginning of the order are not dealt
     """
 
     samples: int
@@ -44,7 +44,7 @@ def _sampler_of(items: Any) -> Any:
 
 
 def _samples_in_turn(items: Any) -> int:
-    """Returns 0 if that is not known."""
+    """Returns 0 if the number is not known."""
     loader, sampler = _within(items), _sampler_of(items)
     if sampler is not None:
         return int(loader.batch_sampler.batch_size * sampler.num_replicas)
@@ -70,10 +70,10 @@ class Dealing:
         self._shares[depth] = Share(_samples_in_turn(items))
 
     def resumes(self, depth: int, items: Any, position: DataPosition, done: int, saved: Any, is_resized: bool) -> int:
-        """Instead of `begins`, for the pass of a snapshot. Returns the turns that count as done.
+        """Called instead of `begins` for the pass of a snapshot. Returns the turns that count as done.
 
         done: the turns that the snapshot's ranks had done
-        saved: this loop's entry in the snapshot's `state`; None in that of an earlier release"""
+        saved: this loop's entry in the snapshot's `state`; None in a snapshot of an earlier release"""
         samples, sampler = _samples_in_turn(items), _sampler_of(items)
         former = Share(*saved) if saved else Share(position.restored_unit() if items is _within(items) and samples else 0)
         used = former.left_out + done * former.samples
@@ -106,7 +106,8 @@ class Dealing:
 
 
 def _rest(plain: Callable[[Any], Iterator[int]], sampler: Any, left_out: int) -> Iterator[int]:
-    """As the sampler itself, the ranks repeat or drop the samples that do not divide among them."""
+    """Returns this rank's share of the order without its first `left_out` samples. As under the plain sampler, the ranks repeat or
+    drop the samples that do not divide among them."""
     alone, ranks = copy.copy(sampler), sampler.num_replicas
     vars(alone).update(num_replicas=1, rank=0, num_samples=len(sampler.dataset), total_size=len(sampler.dataset))
     order = list(plain(alone))[left_out:]

@@ -1,4 +1,4 @@
-"""Takes each form in which a script calls `resumable` to the loops."""
+"""Dispatches each form in which a script calls `resumable` to the loops in `nesting`."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def called(items: Iterable[Any] | None, caller: FrameType) -> Any:
 def _iterate_kept(items: Iterable[Any], asking: FrameType) -> Iterator[Any]:
     """A look at the first batch, as in `next(iter(loader))`, is no loop."""
     caller = asking
-    while caller.f_back and caller.f_code.co_flags & inspect.CO_GENERATOR:  # such as that of tqdm
+    while caller.f_back and caller.f_code.co_flags & inspect.CO_GENERATOR:  # such as tqdm's generator
         caller = caller.f_back
     if not calls.is_in_loop_head(caller):
         return iter(items)

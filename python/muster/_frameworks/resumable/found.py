@@ -35,13 +35,13 @@ class Found(Walker):
     """variables: by name
     skipped: objects that are not entered
 
-    optimizers: whose `state_dict` has their state
-    sharding: those that leave this rank's part to their `optim`
+    optimizers: the optimizers whose `state_dict` has their state
+    sharding: the optimizers that leave this rank's part to their `optim`
     boosted: the wrappers of Colossal-AI around optimizers
     stateful: by path, the gradient scalers
-    iterators: by path, those that cannot be copied, such as generators
+    iterators: by path, the iterators that cannot be copied, such as generators
     kept: by path, objects whose state counts as the script's, although only a wrapper leads to them
-    queues: by path, those of threads and processes
+    queues: by path, the queues of threads and processes
     slots: by an iterator's address, where it is held
     """
 

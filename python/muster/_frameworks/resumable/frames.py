@@ -29,12 +29,12 @@ class Frames:
 
     def reachable(self) -> dict[str, Any]:
         """The loop's own variables come first, so that they name the objects."""
-        found = dict(self.entry)
+        by_name = dict(self.entry)
         for frame in _frames(self.outermost.f_back, None):
-            found.update({f"~{_name(frame, name)}": each for name, each in variables.read(frame).items()})
+            by_name.update({f"~{_name(frame, name)}": each for name, each in variables.read(frame).items()})
         if not variables.is_module(self.outermost):
-            found.update({f"~~{name}": each for name, each in self.outermost.f_globals.items() if not name.startswith("__")})
-        return found
+            by_name.update({f"~~{name}": each for name, each in self.outermost.f_globals.items() if not name.startswith("__")})
+        return by_name
 
     def clear(self) -> None:
         vars(self.holder).clear()
@@ -42,7 +42,7 @@ class Frames:
     def collect(self, innermost: FrameType, looped_over: Iterable[Any]) -> dict[str, Any]:
         """Fills the holder, and returns the changed variables of the outermost frame.
 
-        looped_over: by the running loops. The code before a loop makes its iterator again, or a progress bar around one"""
+        looped_over: the running loops' iterables. The code before a loop makes its iterator again, or a progress bar around it"""
         self.clear()
         changed, passes = {}, {id(each) for each in looped_over if _is_pass(each)}
         for frame in _frames(innermost, self.outermost):
@@ -70,17 +70,17 @@ class Frames:
     def unknown(self, names: Iterable[str]) -> list[str]:
         """Returns those of the holder's names that were variables of the outermost frame, whose code no longer has them."""
         code, prefix = self.outermost.f_code, _name(self.outermost, "")
-        known = {*code.co_varnames, *code.co_cellvars, *code.co_freevars, *code.co_names, *self.entry}
-        return [name for name in names if _is_of(name, prefix) and name[len(prefix) :] not in known]
+        current_names = {*code.co_varnames, *code.co_cellvars, *code.co_freevars, *code.co_names, *self.entry}
+        return [name for name in names if _is_of(name, prefix) and name[len(prefix) :] not in current_names]
 
     def _unchanged(self, now: dict[str, Any]) -> dict[str, Any]:
-        """The holder lacks a variable that had its first value, but the code before an inner loop may have assigned that since."""
+        """The holder lacks a variable that had its first value, but the code before an inner loop may have assigned that variable since."""
         moved = [name for name in variables.live(self.outermost).keys() & self.entry.keys() if now[name] is not self.entry[name]]
         return {name: self.entry[name] for name in moved if name in self._assigned or type(now[name]) in ownership.PLAIN}
 
 
 def _is_pass(items: Any) -> bool:
-    """Whether it is, or holds, an iterator that cannot be copied."""
+    """Whether `items` is, or holds, an iterator that cannot be copied."""
     parts = [each for each in (items, *(attributes_of(items) or {}).values()) if ownership.is_iterator(type(each))]
     foreign = [each for each in parts if not (issubclass(type(each), ownership.Copied) or ownership.is_scripts(type(each).__module__))]
     return not all(map(is_copyable_iterator, foreign))

@@ -72,7 +72,7 @@ class Items(_Offers):
     """What a loop iterates over. An `enumerate` around it is moved on to the position, and any other wrapper is refused.
 
     turns: yields the items
-    done: returns how many of them a resume has passed over
+    done: returns how many items a resume has skipped
     is_direct: nothing stands between the loop and this object
     """
 
@@ -80,7 +80,7 @@ class Items(_Offers):
         self, items: Iterable[Any], turns: Iterator[Any], caller: FrameType, is_direct: bool, done: Callable[[], int], refuse: Callable[[], None]
     ) -> None:
         self._items, self._turns, self._caller, self._is_direct, self._done = items, turns, caller, is_direct, done
-        self._refuse: Callable[[], None] | None = refuse  # until the first item, since it holds the model
+        self._refuse: Callable[[], None] | None = refuse  # dropped at the first item, since it refers to the model
         self._place = caller.f_code, caller.f_lasti
         self._is_counting = False
 
@@ -109,7 +109,7 @@ class Items(_Offers):
         return is_direct and not _iterators_over(counters[0])
 
     def _count_on(self) -> None:
-        """`enumerate` reads its count only once it has an item, so it can be run while it waits for this one."""
+        """`enumerate` reads its count only once it has an item, so it can be advanced while it waits for this item."""
         self._is_counting = True
         for counter in _iterators_over(self):
             for _ in range(self._done()):

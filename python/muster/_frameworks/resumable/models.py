@@ -1,4 +1,4 @@
-"""A snapshot names a loop's models by their order, which an added or renamed variable must not change. Pure but for `describe`."""
+"""A snapshot names a loop's models by their order, which an added or renamed variable must not change. Only `describe` is impure."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from .found import Found
 class Model(NamedTuple):
     """It is stored as a list, from which `muster checkpoints export` takes the path.
 
-    path: by which the loop's variables lead to it
+    path: how the loop's variables lead to the model
     structure: digest of the names and shapes of its parameters
-    is_trained: an optimizer has some of them
+    is_trained: an optimizer has some of its parameters
     """
 
     path: str
@@ -35,13 +35,13 @@ def _structure(model: torch.nn.Module) -> str:
 
 
 def order(saved: Sequence[Sequence[Any]], now: Sequence[Model]) -> list[int]:
-    """Returns the positions of the models in the order of the saved ones, and then those of the new ones."""
+    """Returns the positions of the models in the order of the saved ones, and then the positions of new models."""
     left, matched = list(range(len(now))), {}
     formers = [Model(*each[: len(Model._fields)]) for each in saved]
     for same in ("path", "structure", "is_trained"):
         for at, former in enumerate(formers):
-            found = [each for each in left if getattr(now[each], same) == getattr(former, same)]
-            if found and at not in matched:
-                matched[at] = found[0]
-                left.remove(found[0])
+            candidates = [each for each in left if getattr(now[each], same) == getattr(former, same)]
+            if candidates and at not in matched:
+                matched[at] = candidates[0]
+                left.remove(candidates[0])
     return [*(matched[at] for at in sorted(matched)), *left]

@@ -1,4 +1,4 @@
-"""The loops that a script has wrapped. Nested ones make one training, and a snapshot has the position of each."""
+"""The loops that a script has wrapped. Nested loops make one training, and a snapshot has the position of each loop."""
 
 from __future__ import annotations
 
@@ -33,15 +33,15 @@ Make = Callable[[Optional[str]], "Loops"]  # gets what is wrong with the call
 _training: Loops | None = None
 _is_refused = _has_trained = False
 _whiles: list[tuple[Level, int, Generator[Any, None, None]]] = []  # with their lines, the outermost first
-_ended: Ended | None = None  # after a loop that a further one may follow as its next stage
+_ended: Ended | None = None  # set after a loop that a further loop may follow as its next stage
 
 
 def iterate(
     make: Make, name: str, items: Iterable[Any], epochs: int, caller: FrameType, is_direct: bool | None = None
 ) -> Iterator[Any] | None:
-    """None if the loop gets no snapshots.
+    """Returns None if the loop gets no snapshots.
 
-    name: of the function that the script has called
+    name: the name of the function that the script has called
     is_direct: as for `Items`; by default, whether the call stands directly after `in`"""
     is_kept = calls.is_kept(caller)
     training = _current(make, name, NOT_OUTERMOST % name if is_kept else None)
@@ -55,7 +55,7 @@ def iterate(
 
 
 def turn(make: Make, caller: FrameType) -> None:
-    """A `while` loop is about to test its condition. That it has ended shows only at a later call."""
+    """A `while` loop is about to test its condition. The loop's end shows only at a later call."""
     while _whiles and not _is_running(_whiles[-1][0], caller):
         _whiles.pop()[2].close()
     place = next((at for at, (level, line, _) in enumerate(_whiles) if level.caller is caller and line == caller.f_lineno), None)
@@ -111,7 +111,7 @@ def _from_beginning(record: dict[str, Any], depth: int, items: Iterable[Any] | N
 class Level:
     """One loop.
 
-    beginning: of its range, if it has one
+    beginning: the start of the loop's range, if it has a range
     done: the items of this pass whose turn has ended
     inner: the loops that have begun in this turn
     random: the generators and loaders at the beginning of this turn, if it may have an inner loop
@@ -144,12 +144,12 @@ class Loops(Training):
         self._positions: dict[int, DataPosition] = {}  # by depth
         self._passes: dict[int, int] = {}  # likewise
         self._started_at, self._objection = start, objection
-        self._ended: Ended | None = None  # the stages before this one, and at its end this one too
+        self._ended: Ended | None = None  # the earlier stages, and this stage too once it has ended
 
     # ---- what a subclass gives
 
     def _whole_steps(self) -> int | None:
-        """How many are done; None while gradients accumulate."""
+        """Returns how many steps are done, or None while gradients accumulate."""
         raise NotImplementedError
 
     def _write(self, folder: Path) -> dict[str, Any]:
@@ -168,7 +168,7 @@ class Loops(Training):
         return None
 
     def follows(self, ended: Ended | None, otherwise: str) -> None:
-        """Before `open`, in a script that has had another loop.
+        """Called before `open`, in a script that has had another loop.
 
         otherwise: the objection if this loop is no further stage"""
         self._objection = otherwise
@@ -178,7 +178,7 @@ class Loops(Training):
         return None
 
     def _skip_stage(self) -> Ended:
-        """Instead of the loop, if the snapshot is of a later stage."""
+        """Called instead of the loop, if the snapshot is of a later stage."""
         raise NotImplementedError
 
     def _numbers(self, level: Level) -> Any:

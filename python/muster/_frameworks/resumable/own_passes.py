@@ -19,7 +19,7 @@ from . import calls
 
 
 class OwnPasses:
-    """Follows a pass that the script keeps, as in `batches = iter(loader)`, and each pass of persistent workers, since these carry
+    """Follows a pass that the script keeps, as in `batches = iter(loader)`, and each pass of persistent workers, since such workers carry
     their random number generators from one pass to the next.
 
     has_loop: whether a wrapped loop is running in a frame
@@ -79,7 +79,7 @@ class KeptPass(Copied):
             return next(batches)
         except StopIteration:
             raise
-        except Exception:  # the script may skip a bad batch, after which a loader's iterator goes on
+        except Exception:  # the script may skip a bad batch, after which a loader's iterator continues
             reader = self._position.reader()
             self._has_failed, self._batches = True, iter(reader.read, self) if reader else batches
             raise

@@ -13,7 +13,7 @@ from .items import range_in
 
 
 class OwnStart:
-    """items: of the outermost loop
+    """items: the iterable of the outermost loop
 
     step: the updates that the optimizers had counted when the loop began
     """
@@ -42,7 +42,7 @@ class OwnStart:
         """Returns entries for a snapshot's record.
 
         changed: the variables of the outermost frame
-        depth: of the innermost loop"""
+        depth: the depth of the innermost loop"""
         counts = {name: self._entry[name] for name in changed if type(self._entry.get(name)) is int}
         between = variables.used_between(self._frame.f_code, self._offsets[0], self._offsets[depth]) - {*changed, *self._clocks}
         # A load overwrites a default. A variable that is assigned once is a setting, which the user may edit before a resume.
@@ -66,7 +66,7 @@ class OwnStart:
         return has_other_counts or record["beginning"] != self._beginning
 
     def is_further(self, record: Mapping[str, Any]) -> bool:
-        """SGD keeps no count, so the start of the range or a counter of the script has to tell."""
+        """SGD keeps no count, so the start of the range or a counter of the script decides."""
         if self.step:
             return False
         if self._beginning != record["beginning"] and None not in (self._beginning, record["beginning"]):
@@ -74,7 +74,7 @@ class OwnStart:
             if self._beginning != reached:
                 return bool(self._beginning > reached)
         if record.get("has_optimizer_state") and not self._has_optimizer_state():
-            return False  # whatever has grown, it has not come from a checkpoint that is as whole as the snapshot
+            return False  # a counter may have grown, but not from a checkpoint that is as complete as the snapshot
         loaded = {name: each for name, each in self._entry.items() if type(each) is int and each != record["counts"].get(name, each)}
         return any(each > record.get("reached", {}).get(name, -1) for name, each in loaded.items() if name not in self._clocks)
 

@@ -43,7 +43,7 @@ SAME_RANKS = "another number of ranks changes the global batch, which only a sta
 
 
 class PlainLoops(Loops):
-    """caller, items: of the outermost loop
+    """caller, items: the frame and the iterable of the outermost loop
     objection: what is wrong with the script's call"""
 
     _terms = Terms(resizes_on_request=True)
@@ -74,8 +74,8 @@ class PlainLoops(Loops):
 
     def _fetched_from(self) -> dict[str, Iterator[Any]]:
         live = set(map(id, variables.live(self._caller).values()))
-        slots, found = self._found.slots, self._found.iterators
-        return {path: each for path, each in found.items() if id(each) in live or id(each) in slots}
+        slots, iterators = self._found.slots, self._found.iterators
+        return {path: each for path, each in iterators.items() if id(each) in live or id(each) in slots}
 
     # ---- for the driver
 
@@ -97,7 +97,7 @@ class PlainLoops(Loops):
         return {path: each for path, each in self._found.objects.items() if hasattr(type(each), "get_last_lr")}
 
     def _arrange_models(self) -> None:
-        """Once the snapshot is known, and before anything numbers the models."""
+        """Called once the snapshot is known, and before the models are numbered."""
         found, listed, stage = self._found, self.snapshots.models, len(self.snapshots.stages) - 1
         listed += [[]] * (stage + 1 - len(listed))
         found.models[:] = [found.models[at] for at in models.order(listed[stage], models.describe(found))]
@@ -173,11 +173,11 @@ class PlainLoops(Loops):
         if name in snapshots.record.get("positions", ()):
             snapshots.resume_position(name)
 
-    def _replace(self, iterator: Iterator[Any], stand_in: Iterator[Any]) -> None:
-        if stand_in is not iterator:
+    def _replace(self, iterator: Iterator[Any], replacement: Iterator[Any]) -> None:
+        if replacement is not iterator:
             for holder, key in self._found.slots.get(id(iterator), ()):
-                holder[key] = stand_in
-            named = {name: stand_in for name, each in self._entry.items() if each is iterator}
+                holder[key] = replacement
+            named = {name: replacement for name, each in self._entry.items() if each is iterator}
             variables.assign(self._caller, named)
             self._entry.update(named)
 
@@ -267,7 +267,7 @@ class PlainLoops(Loops):
 
     def _read(self, record: dict[str, Any], is_innermost: bool) -> None:
         """The code between two loops gets the objects as they were when it first ran. Data is read again with its own first state,
-        and with the snapshot's state of all else, which a generator may want to log."""
+        and with the snapshot's state of all other objects, which a generator may want to log."""
         items, depth = self.levels[-1].items, len(self.levels) - 1
         try:
             added = self._tensors.load(self.snapshots.folder, record["tensors"], self.snapshots.world_size if self.is_resized else None)

@@ -18,7 +18,7 @@ from ..._patching import Patches
 from ...adapters._loader_run import LoaderRun
 
 CLASSES = ("queue.", "multiprocessing.queues.")
-FETCHING = "muster._position."  # reads what a resume reads again
+FETCHING = "muster._position."  # this package fetches the items that a resume reads again
 CAUSE = "because the loop reads from the queue `%s`, which begins anew in each process"
 ADVICE = (
     "Fetch with `next` from a generator around the queue that exists before the loop,"
@@ -27,9 +27,9 @@ ADVICE = (
 
 
 class Queues:
-    """found: by path
+    """found: the queues, by path
 
-    read: the paths of those that the loop has waited for
+    read: the paths of the queues that the loop has waited for
     """
 
     def __init__(self, found: Mapping[str, Any], run: LoaderRun, patches: Patches) -> None:
@@ -47,6 +47,6 @@ class Queues:
         return plain(*arguments, **named)
 
     def resumed(self, read: Collection[str]) -> None:
-        """read: before the snapshot"""
+        """read: the paths of the queues that were read before the snapshot"""
         for path in sorted(self._found.keys() & set(read)):
             self._run.findings.samples(self._run.step, f"after step {self._run.step} samples may be repeated, {CAUSE % path}. {ADVICE}")

@@ -1,6 +1,6 @@
 """A script that trains in stages has several wrapped loops, one after another.
 
-The code between two stages runs again at a resume, and needs what the stage before has left: it may save those weights, or derive a
+The code between two stages runs again at a resume, and needs the weights of the stage before: it may save those weights, or derive a
 teacher from them. So the end of each stage is copied, and all later snapshots carry that copy.
 """
 
@@ -38,8 +38,8 @@ def outlived(frame: FrameType) -> set[str]:
 class Ended:
     """The loops that have ended in this process. It holds no model, which the script may want to delete.
 
-    step: the last one of the last loop
-    states: at the end of each loop
+    step: the last step of the last loop
+    states: the state at the end of each loop
     problem: why no further loop can have snapshots; a phrase that follows "because"
     """
 
@@ -51,7 +51,7 @@ class Ended:
         _optimizers.update(optimizers)
 
     def is_next_epoch(self, optimizers: Collection[Any]) -> bool:
-        """Whether the loop that begins now is the last one again, within a loop over epochs that is not wrapped."""
+        """Whether the loop that begins now repeats the last loop, within a loop over epochs that is not wrapped."""
         return Call.here().offsets == self._call.offsets and all(each in self._optimizers for each in optimizers)
 
     def has_same_group(self) -> bool:

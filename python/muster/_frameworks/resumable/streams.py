@@ -26,8 +26,8 @@ class Streams:
 
     def __init__(self) -> None:
         self._positions: dict[str, tuple[DataPosition, Any]] = {}  # by name, each with its state
-        self._at_pass: dict[int, dict[str, Any]] = {}  # by the loop's depth, the states of those that its pass has read from
-        self._epochs: dict[str, list[Any]] = {}  # by name, as in `_Rest`
+        self._at_pass: dict[int, dict[str, Any]] = {}  # by the loop's depth, the states of the streams that its pass has read
+        self._epochs: dict[str, list[Any]] = {}  # by name, as `epochs` in `_Rest`
 
     def follow(self, name: str, iterator: Iterator[Any], owner: Any, snapshots: Snapshots) -> Iterator[Any]:
         """Returns what the script fetches from now on, which begins at the restored position.
@@ -65,7 +65,7 @@ class Streams:
         return itertools.takewhile(lambda item: item is not end, map(watched, itertools.repeat(lambda: next(items, end))))
 
     def state(self, depths: Sequence[int]) -> dict[str, Any]:
-        """depths: of the running loops whose pass a resume reads again"""
+        """depths: the depths of the running loops whose pass a resume reads again"""
         at_pass = {name: each for depth in reversed(depths) for name, each in self._at_pass.get(depth, {}).items()}
         return {"at_pass": at_pass, "epochs": self._epochs}
 
@@ -88,7 +88,7 @@ class _Passes:
 
 
 class _Stream:
-    """Takes the place of any other iterator. A resume reads that again up to the position, and compares its items."""
+    """Takes the place of any other iterator. A resume reads that iterator again up to the position, and compares its items."""
 
     def __init__(self, iterator: Iterator[Any], items: Iterator[Any]) -> None:
         self.__dict__.update(_iterator=iterator, _items=items)
@@ -107,7 +107,7 @@ class _Stream:
 
 
 class _Rest:
-    """An iterator's own `__iter__` may begin again.
+    """The remaining items of an iterator, whose own `__iter__` may begin again.
 
     owner: a loader whose iterator runs through all epochs, and reads ahead while the script calls `set_epoch`
     epochs: the counters of its samplers, from each fetch on at which they have changed. A resume sets them at the same fetches

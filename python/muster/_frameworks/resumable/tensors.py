@@ -32,9 +32,9 @@ class Tensors:
         self.model = torch.nn.ModuleList(found.models)
         self._boosted = Boosted(found.boosted)
         self._chunked = self._boosted.chunked()
-        known = {*map(id, self.model.parameters()), *self._chunked}
+        in_models = {*map(id, self.model.parameters()), *self._chunked}
         trained = {id(each): each for each in self._trained(found.optimizers)}
-        self._loose = [each for address, each in trained.items() if address not in known]
+        self._loose = [each for address, each in trained.items() if address not in in_models]
         inner = [each.optim for each in found.sharding]
         # Another class may keep each rank's part of the state, although DDP keeps the parameters equal.
         self._of_each_rank = [each for each in found.optimizers if not type(each).__module__.startswith("torch.optim.") or each in inner]
@@ -75,7 +75,7 @@ class Tensors:
         return sum(size_of(stored(each)) for each in (*weights, *self._boosted.shards(), *self._loose, *states) if torch.is_tensor(each))
 
     def save(self, folder: Path, has_used_gradients: Callable[[Any], bool]) -> dict[str, Any]:
-        """Returns what is not in the folder."""
+        """Returns the state that is not in the folder."""
         rest = self._rest(has_used_gradients)
         shards.save(self.model, self._found.optimizers, folder, self._of_each_rank, self._chunked)
         return rest
@@ -113,7 +113,7 @@ class Tensors:
     def load(self, folder: Folder, rest: dict[str, Any], former_size: int | None = None) -> list[str]:
         """Returns the names of the frozen parameters that the script has added since.
 
-        former_size: of the ranks that have saved the snapshot, if that is another number"""
+        former_size: the number of ranks that have saved the snapshot, if it differs from the world size"""
         model, optimizers = self.model, self._found.optimizers
         if former_size:  # a shard's unused gradient fits no other shard
             rest = {**rest, "gradients": {} if self.is_sharded() else rest["gradients"]}

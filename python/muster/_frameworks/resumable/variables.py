@@ -14,7 +14,7 @@ from typing import Any
 
 JUMPS = frozenset((*dis.hasjrel, *dis.hasjabs))
 NO_FALL_THROUGH = ("JUMP_FORWARD", "JUMP_BACKWARD", "JUMP_ABSOLUTE", "RETURN_VALUE", "RETURN_CONST", "RAISE_VARARGS", "RERAISE")
-ACCESS = re.compile(r"(LOAD|STORE|DELETE)_(?:FAST|NAME|GLOBAL)")  # some instructions have two
+ACCESS = re.compile(r"(LOAD|STORE|DELETE)_(?:FAST|NAME|GLOBAL)")  # some instructions make two accesses
 IS_COPIED = sys.version_info < (3, 13)  # `f_locals` of a function is a copy that its frame keeps
 RECENT_SECONDS = 30 * 86400  # a spare may have read the clock long before its loop begins
 IMPORTED_NS = time.monotonic_ns()
@@ -25,10 +25,10 @@ def is_module(frame: FrameType) -> bool:
 
 
 def read(frame: FrameType) -> dict[str, Any]:
-    found = dict(frame.f_locals)
+    values = dict(frame.f_locals)
     if IS_COPIED and not is_module(frame):
         frame.f_locals.clear()  # it would keep a step's activations until the next snapshot
-    return {name: value for name, value in found.items() if not name.startswith("__")}
+    return {name: value for name, value in values.items() if not name.startswith("__")}
 
 
 def is_reading_of_clock(value: Any) -> bool:
@@ -89,14 +89,14 @@ def _accesses(instruction: dis.Instruction) -> list[tuple[str, str]]:
 
 def _successors(code: CodeType, instructions: list[dis.Instruction]) -> list[list[int]]:
     index = {each.offset: at for at, each in enumerate(instructions)}
-    handlers = getattr(dis.Bytecode(code), "exception_entries", ())  # before Python 3.11, a jump leads to each
-    found = []
+    handlers = getattr(dis.Bytecode(code), "exception_entries", ())  # before Python 3.11, a jump leads to each handler
+    successors = []
     for at, each in enumerate(instructions):
         targets = [each.argval] if each.opcode in JUMPS else []
         targets += [handler.target for handler in handlers if handler.start <= each.offset < handler.end]
         falls_through = at + 1 < len(instructions) and not each.opname.startswith(NO_FALL_THROUGH)
-        found.append([index[target] for target in targets] + [at + 1] * falls_through)
-    return found
+        successors.append([index[target] for target in targets] + [at + 1] * falls_through)
+    return successors
 
 
 def _globals_of_functions(code: CodeType) -> set[str]:

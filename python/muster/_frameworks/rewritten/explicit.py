@@ -1,4 +1,4 @@
-"""What a script can say about its loop where Muster cannot tell by itself."""
+"""What a script can declare about its loop where Muster cannot infer it."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ T = TypeVar("T")
 def training_loop(function: F) -> F:
     """Mark a function outside the main script that runs the whole training loop on Accelerate or Fabric.
 
-    Under `muster run --elastic` the loop then recovers in place, as one in the main script does. Elsewhere this has no effect.
+    Under `muster run --elastic` the loop then recovers in place, as a loop in the main script does. Elsewhere this has no effect.
 
     Note:
         Import its module before the models are prepared. The loop may call other functions of the same module.
@@ -61,8 +61,8 @@ def stateless(value: T) -> T:
 
     Note:
         Use it for large constant data, and for objects such as connections that cannot be pickled. For a callback, or a step
-        hook of an optimizer, it also declares that a recovery need not repeat it. In a `muster.elastic` loop, it silences the warning
-        about an object that is not passed to `run.restore`.
+        hook of an optimizer, it also declares that a recovery need not repeat the call. In a `muster.elastic` loop, it silences the
+        warning about an object that is not passed to `run.restore`.
     """
     declared_stateless.append(value)
     return value

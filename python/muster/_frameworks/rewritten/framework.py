@@ -14,8 +14,8 @@ from .inventory import Inventory
 class Framework:
     """Wraps an `Accelerator` or a `Fabric`.
 
-    patches: of its methods; they last as long as that object
-    losses: of the step's backward passes
+    patches: the patches of that object's methods; they last as long as that object
+    losses: the losses of the step's backward passes
     logged: how often the script has logged
     before_backward: called ahead of each backward pass on a GPU
     """
@@ -26,7 +26,7 @@ class Framework:
         self.losses = StepLoss()
         self.logged = 0
         self.run: Run | None = None
-        self._count_file = ""  # of rank 0
+        self._count_file = ""  # empty on all ranks but 0
         self.before_backward: Callable[[], None] = lambda: None
 
     @property
@@ -48,12 +48,12 @@ class Framework:
         self.patches.wrap(self.owner, "backward", self._backward)
 
     def join(self, run: Run) -> None:
-        """Before the state is restored: replaces what the framework has cached about rank and device."""
+        """Replaces the rank and the device that the framework has cached. Called before the state is restored."""
         self.run, self._count_file = run, "" if run.rank else os.path.join(run._agent.folder, "logged")
         run.skipping.loss_ahead = self.losses.value
 
     def restored(self) -> None:
-        """After the state is restored."""
+        """Called after the state is restored."""
 
     def leave(self) -> None:
         """The group has ended, perhaps in the middle of a step."""
@@ -65,8 +65,8 @@ class Framework:
         self.losses.clear()
 
     def derive(self, loader: Any) -> Any:
-        """For a loader that the framework has made from another one: a function and its arguments, the first of which is
-        that other loader."""
+        """If the framework has made this loader from another loader, returns the function that made it and its arguments, the first
+        of which is that other loader."""
 
     def _backward(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
         if arguments and arguments[0].numel() == 1:

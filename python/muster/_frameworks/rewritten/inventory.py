@@ -141,7 +141,7 @@ class Inventory(Whole):
 
 
 def parts_of(loader: Any) -> list[tuple[str, Any]]:
-    """The loaders, samplers and datasets that one of these is directly made of."""
+    """The loaders, samplers and datasets that a loader, a sampler or a dataset is directly made of."""
     attributes = getattr(loader, "__dict__", {})
     wrapped = [name for name in ("base_dataloader", "_dataloader") if name in attributes]
     return [(name, attributes[name]) for name in wrapped or ("batch_sampler", "sampler", "dataset") if attributes.get(name) is not None]

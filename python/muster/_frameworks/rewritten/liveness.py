@@ -39,8 +39,8 @@ def free(function: ast.AST) -> set[str]:
     """The variables of enclosing scopes that a function reads or assigns."""
     nodes = list(ast.walk(function))
     declared = {name for node in nodes if isinstance(node, (ast.Global, ast.Nonlocal)) for name in node.names}
-    own = names_in([function], ast.Store) | {node.arg for node in nodes if isinstance(node, ast.arg)}
-    return (names_in([function], ast.Load) - own) | declared
+    local = names_in([function], ast.Store) | {node.arg for node in nodes if isinstance(node, ast.arg)}
+    return (names_in([function], ast.Load) - local) | declared
 
 
 def names_in(nodes: Iterable[ast.AST], context: type) -> set[str]:
@@ -70,7 +70,7 @@ def _reads(*nodes: ast.AST) -> set[str]:
 
 
 def _flow(block: Sequence[ast.stmt]) -> tuple[set[str], set[str]]:
-    """What a block may read before it assigns it, and what it assigns for certain."""
+    """Returns the variables that a block may read before assigning them, and the variables that it assigns for certain."""
     read: set[str] = set()
     assigned: set[str] = set()
     for statement in block:

@@ -1,4 +1,4 @@
-"""Runs a rewritten loop nest: commits its steps, and leads the jump to where a recovery continues.
+"""Runs a rewritten loop nest: commits its steps, and controls the jump to where a recovery continues.
 
 A step commits right after the update. Its tail lasts until the batch loop fetches again, and so includes the end of the epoch
 if that was the last batch. The nest can therefore be resumed at three points.
@@ -40,7 +40,7 @@ def refuse(reason: str) -> None:
 class Loop:
     """Takes the fields of a `Plan`, before the script's set-up.
 
-    jumping: statements are passed over until the resume point
+    jumping: statements are skipped until the resume point
     result: holds the value of a `return` inside the nest
     """
 
@@ -54,10 +54,10 @@ class Loop:
         self._restored: list[dict[str, Any]] = []
         self._iterators: dict[int, Iterator[Any]] = {}
         self._point: str | None = None  # None until the nest runs
-        self._is_exhausted = False  # the outermost loop
-        self._updated: set[Any] = set()  # optimizers, since the last commit
+        self._is_exhausted = False  # the outermost loop has run out of items
+        self._updated: set[Any] = set()  # the optimizers that have stepped since the last commit
         self._noted: Any = None  # the record from just before the update
-        self._ahead: ReadAhead | None = None  # on a GPU
+        self._ahead: ReadAhead | None = None  # only on a GPU
         self._has_warned = False
         if adapters.active():
             _install()
@@ -89,7 +89,7 @@ class Loop:
 
     @contextlib.contextmanager
     def entered(self, run: Run | None) -> Iterator[bool]:
-        """Gives whether the nest has anything left to do."""
+        """Yields whether the nest has anything left to do."""
         if run is None:
             with contextlib.suppress(Returned):
                 yield True
@@ -128,9 +128,9 @@ class Loop:
         self._restored = self._state.restore(run, self._record)
         self._iterators, self.result, self._is_exhausted, self.jumping = {}, [], False, run.step > 0
         if self.jumping:
-            own = self._restored.pop()
-            self._state.set_syncs_buffers(own.pop("syncs_buffers", ()))
-            vars(self).update(own)
+            loop_state = self._restored.pop()
+            self._state.set_syncs_buffers(loop_state.pop("syncs_buffers", ()))
+            vars(self).update(loop_state)
         del self._scopes[2:]
         for scope, values in zip(self._scopes, self._restored):
             scope.write(values)
@@ -142,7 +142,7 @@ class Loop:
     def _continues(self, run: Run) -> bool:
         """The loop had ended, but the script may since have been given more epochs."""
         self.jumping = False
-        run.begin_step()  # it sets the random number generators, which whatever follows the loop needs too
+        run.begin_step()  # it sets the random number generators, which the code after the loop needs too
         if not self._state.follows_script:
             return False
         if not self._is_exhausted:
@@ -282,16 +282,16 @@ class Loop:
         return record
 
     def _take(self) -> Any:
-        """A record, or why there is none."""
+        """Returns a record, or the reason why there is none."""
         is_over = self._point == END
         scopes = [scope.read() for scope in self._scopes[: 2 if is_over else None]]
         iterators = dict(itertools.islice(self._iterators.items(), int(self._is_exhausted))) if is_over else self._iterators
-        own = {"_point": self._point, "_iterators": iterators, "_is_exhausted": self._is_exhausted, "result": self.result}
-        own["syncs_buffers"] = self._state.syncs_buffers()
+        loop_state = {"_point": self._point, "_iterators": iterators, "_is_exhausted": self._is_exhausted, "result": self.result}
+        loop_state["syncs_buffers"] = self._state.syncs_buffers()
         if self._point not in (UPDATE, FETCH, END):
             return f"it was {self._point}"
         try:
-            record = self._state.record([*scopes, own], self._ahead.contents if self._ahead else {})
+            record = self._state.record([*scopes, loop_state], self._ahead.contents if self._ahead else {})
         except UnkeepableError as problem:
             consequence = "a failure restarts the script as a whole" if self._state.can_step_down(self._run) else "a failure stops the run"
             self._warn(problem, f"until that changes, {consequence}")

@@ -11,7 +11,7 @@ FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
 SIMPLE = (ast.Expr, ast.Assign, ast.AnnAssign, ast.AugAssign, ast.Return)
 CONDITIONAL = (ast.IfExp, ast.BoolOp, ast.Lambda, ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp)
 
-# Models and optimizers have these too, so only `self.train()` is taken to call the script's method of that name.
+# Models and optimizers have these methods too, so only `self.train()` is taken to call the script's method of that name.
 COMMON_METHODS = {"train", "eval", "step", "backward", "forward", "update"}
 SET_UP = {"Accelerator", "Fabric", "prepare", "prepare_model", "prepare_optimizer", "setup", "setup_module", "setup_optimizers"}
 
@@ -56,7 +56,7 @@ class Script:
         return []
 
     def reached(self, nodes: Iterable[ast.AST]) -> list[ast.AST]:
-        """All nodes below these, and below the functions and classes that they name."""
+        """All nodes below the given nodes, and below the functions and classes that they name."""
         found: dict[ast.AST, None] = {}
         waiting = list(nodes)
         while waiting:
@@ -79,7 +79,7 @@ class Script:
         return next(block for block in blocks if statement in block)
 
     def after(self, statement: ast.stmt) -> list[ast.stmt]:
-        """The rest of its block."""
+        """The later statements of its block."""
         block = self.block_of(statement)
         return block[block.index(statement) + 1 :]
 
@@ -95,7 +95,7 @@ def name_of(node: ast.AST) -> str:
 
 
 def find(script: Script) -> Nest | None:
-    """None if no loop runs a backward pass and an update. Raises UnsupportedError."""
+    """Returns None if no loop runs a backward pass and an update. Raises UnsupportedError."""
     by_loop: dict[ast.stmt, list[list[ast.stmt]]] = {}
     for chain in (chain for call in script.calls if _is_update(call) for chain in _chains(script, call, ())):
         loops = [each for each in chain if isinstance(each, LOOPS) and _calls(script, each, {"backward"})]

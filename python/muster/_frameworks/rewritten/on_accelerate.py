@@ -22,11 +22,11 @@ from .framework import Framework
 from .inventory import Inventory, parts_of
 
 REPLICATED = (DistributedType.NO, DistributedType.MULTI_CPU, DistributedType.MULTI_GPU)
-CALLS = "_muster_calls"  # of an accelerator: the calls of the set-up whose effect depends on the rank, by method
+CALLS = "_muster_calls"  # an accelerator's attribute: the calls of the set-up whose effect depends on the rank, by method
 
 
 def install() -> None:
-    """Before the script's set-up."""
+    """Called before the script's set-up."""
     for kind in (data_loader.DataLoaderShard, data_loader.DataLoaderDispatcher):
         passes.follow(kind, _begin)
     for name in ("init_trackers", "load_state", "prepare_data_loader"):
@@ -67,7 +67,7 @@ class OnAccelerate(Framework):
         self._calls = vars(owner).setdefault(CALLS, {})
         self._rank = vars(owner.state)["process_index"]
         self._has_recovered = False
-        self._foreign = self._checkpoints()  # those that were there before the run's first step
+        self._foreign = self._checkpoints()  # the checkpoints that existed before the run's first step
 
     def divides_loss(self) -> bool:
         return bool(self.owner.gradient_accumulation_steps > 1)
@@ -138,8 +138,8 @@ class OnAccelerate(Framework):
         return None
 
     def _save_state(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
-        """With automatic names Accelerate refuses to write a checkpoint again, which a recovery may have to. For one of
-        another run the refusal stands."""
+        """With automatic names Accelerate refuses to write a checkpoint again, but a recovery may have to. The refusal stands
+        for another run's checkpoint."""
         owner = self.owner
         name = f"checkpoint_{owner.save_iteration}"
         if self._has_recovered and owner.project_configuration.automatic_checkpoint_naming:

@@ -19,10 +19,10 @@ PRECISIONS = ("Precision", "MixedPrecision", "HalfPrecision", "DoublePrecision")
 
 
 def install(wrappers: Any) -> None:
-    """Before the script's set-up, perhaps while Fabric is being imported."""
+    """Called before the script's set-up, perhaps while Fabric is being imported."""
     package = wrappers.__name__.rpartition(".")[0]
-    own = {owner: names for owner, names in lightning.FABRIC.items() if owner.startswith("wrappers")}
-    if all(map(has, lightning.entries(package, own))):  # otherwise `objection` names what is missing
+    of_wrappers = {owner: names for owner, names in lightning.FABRIC.items() if owner.startswith("wrappers")}
+    if all(map(has, lightning.entries(package, of_wrappers))):  # otherwise `objection` names what is missing
         passes.follow(wrappers._FabricDataLoader, _begin)
 
 
@@ -39,7 +39,7 @@ def _begin(loader: Any, is_new: bool, iterate: Callable[[Any], Iterator[Any]]) -
 class OnFabric(Framework):
     """Wraps a `Fabric`.
 
-    package: the name of Fabric's
+    package: the name of Fabric's package
     """
 
     def __init__(self, owner: Any, package: str) -> None:
@@ -65,7 +65,7 @@ class OnFabric(Framework):
         self.patches.wrap(self.owner, "log_dict", lambda plain, *arguments, **named: self.log_once(self._log, plain, *arguments, **named))
 
     def _log(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> None:
-        """What is still in a buffer when rank 0 dies would be missing."""
+        """Values that are still in a buffer when rank 0 dies would be missing."""
         plain(*arguments, **named)
         for logger in self._boards():
             logger.experiment.flush()

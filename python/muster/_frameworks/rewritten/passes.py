@@ -16,7 +16,7 @@ from ..._position.positions import DataPosition
 class Source:
     """A loader that the loop uses.
 
-    passes: how many have begun
+    passes: how many passes have begun
     """
 
     def __init__(self, loader: Any) -> None:
@@ -28,12 +28,12 @@ class Source:
 class Pass:
     """One iteration over a loader. After a recovery it continues at its source's position.
 
-    number: among the passes of its source; None until it has begun, and if the loop does not know the loader
+    number: its place among the passes of its source; None until the pass has begun, and if the loop does not know the loader
     """
 
     source_of: Callable[[Any], Source | None] = staticmethod(lambda _: None)  # set while the loop runs in a group
     begins: Callable[[Callable[[], Pass]], Iterator[Any]] | None = None  # set while a `Repeater` runs its generator
-    is_reading = False  # loaders that are iterated meanwhile are parts of the one that is read
+    is_reading = False  # loaders that are iterated meanwhile are parts of the loader that is being read
 
     def __init__(self, loader: Any, number: int | None = None, count: int = 0, finished: bool = False) -> None:
         self.loader, self.number, self.count, self.finished = loader, number, count, finished

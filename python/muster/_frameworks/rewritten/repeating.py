@@ -1,7 +1,7 @@
 """Generators that repeat a loader, such as `while True: yield from loader`, as iterators that can be pickled.
 
-Python cannot copy a running generator. One that only hands on batches is brought back by calling its function again, with each
-finished pass empty.
+Python cannot copy a running generator. A generator that only passes batches on is restored by calling its function again, with
+each finished pass empty.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from .repeating_code import only_repeats
 
 
 class Repeater:
-    """Stands in for such a generator.
+    """Takes the place of such a generator.
 
     begun: how many passes it has begun
-    current: the last of them
+    current: the last of those passes
     """
 
     def __init__(self, function: Any, arguments: dict[str, Any], begun: int = 0, current: Pass | None = None) -> None:

@@ -1,4 +1,4 @@
-"""Tells from its source whether a generator remembers anything about single batches. Pure."""
+"""Decides from a generator's source whether the generator keeps any state about single batches. Pure."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def _for_each_batch(body: list[ast.stmt], bound: set[str]) -> bool:
 
 
 def _is_plain(tree: ast.AST) -> bool:
-    """Whether it may run again: it yields nothing, changes only local variables and epochs, and draws no random numbers."""
+    """Whether the code may run again: it yields nothing, changes only local variables and epochs, and draws no random numbers."""
     for node in ast.walk(tree):
         is_write = isinstance(node, (ast.Attribute, ast.Subscript)) and not isinstance(node.ctx, ast.Load)
         is_other_call = isinstance(node, ast.Call) and getattr(node.func, "attr", getattr(node.func, "id", "")) not in CALLS_BETWEEN_PASSES

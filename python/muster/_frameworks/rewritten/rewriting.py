@@ -37,12 +37,12 @@ class Plan(NamedTuple):
     """What the syntax tree says about a nest. All fields are literals, which the rewritten script passes to `Loop`.
 
     where: the file and line of the outermost loop
-    shape: the kinds of statements on the path; a state that was saved with other ones cannot be resumed
+    shape: the kinds of statements on the path; a state that was saved with other kinds cannot be resumed
     source: a digest of the file
     frames: the live variables of each function on the path
     shared: the global variables of functions that the nest calls
     attributes: names of the attributes that the script assigns outside constructors
-    batch_loop: its number among the loops on the path
+    batch_loop: the batch loop's number among the loops on the path
     direct: no variable changes between the update and the commit
     copies_model: a live variable is assigned a copy of a model or of its state
     loads: the script may resume from checkpoints of its own
@@ -158,10 +158,10 @@ def _frames(path: list[ast.stmt]) -> list[list[ast.stmt]]:
 
 
 def _reads_gradients(script: Script, nest: Nest) -> bool:
-    """After the update. Gradients are not kept, so the step then commits only at the end of the iteration."""
+    """Whether the loop reads gradients after the update. They are not kept, so the step then commits at the end of the iteration."""
     inside = nest.path[nest.path.index(nest.batch_loop) + 1 :]
-    rest = [node for statement in inside for node in script.after(statement)]
-    return any(isinstance(node, ast.Attribute) and node.attr == "grad" for node in script.reached(rest))
+    later = [node for statement in inside for node in script.after(statement)]
+    return any(isinstance(node, ast.Attribute) and node.attr == "grad" for node in script.reached(later))
 
 
 def _swaps_weights(statement: ast.Expr | ast.With) -> bool:
@@ -170,7 +170,7 @@ def _swaps_weights(statement: ast.Expr | ast.With) -> bool:
 
 
 def _skip(block: list[ast.stmt], count: int) -> None:
-    """A jump passes over the first statements of the block."""
+    """A jump skips the first statements of the block."""
     if count:
         guard = _statement(block[0], f"if not {LOOP}.jumping: pass")
         guard.body, block[:count] = block[:count], [guard]

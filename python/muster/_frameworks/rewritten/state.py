@@ -1,4 +1,4 @@
-"""All that a training loop has: found when the loop is entered, registered in each group, and recorded in each step."""
+"""The whole state of a training loop: found when the loop is entered, registered in each group, and recorded in each step."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from .inventory import Inventory
 from .rewriting import Plan
 from .variables import Recorder, settings
 
-BYTES_MAX = 4 << 20  # of a record; it is written three times in each step
+BYTES_MAX = 4 << 20  # the size limit of a record, which is written three times in each step
 FABRICS = ("lightning.fabric", "lightning_fabric")
 
 
@@ -45,9 +45,9 @@ class OtherSizeError(UnkeepableError):
 class Origin(NamedTuple):
     """How the loop was entered when training began.
 
-    command: the script's digest, and stand-ins for its arguments
+    command: the script's digest, and the digests of its arguments
     settings: the scalars, by key
-    of_each_rank: the keys of those that differ between the ranks
+    of_each_rank: the keys of the settings that differ between the ranks
     """
 
     shape: str
@@ -61,7 +61,7 @@ class LoopState:
     """Raises UnkeepableError if the loop cannot recover in place.
 
     scopes: the values of the variables when the loop is entered
-    module: the name of the one that has the loop
+    module: the name of the module that has the loop
 
     follows_script: the restored loop has taken settings that were changed since it was saved
     """
@@ -123,7 +123,7 @@ class LoopState:
         return self._is_direct and not update_code.has_own_hook(self.inventory.optimizers[0])
 
     def options(self) -> dict[str, Any]:
-        """For `adapters.attempts`. The shard of a stream depends on the rank, so it is not compared."""
+        """Returns the options for `adapters.attempts`. The shard of a stream depends on the rank, so it is not compared."""
         datasets = [source.loader.dataset for source in self.inventory.sources.values()]
         inputs = {"the data": [each for each in datasets if not isinstance(each, IterableDataset)]}
         return {"cpu": self.framework.owner.device.type == "cpu", "inputs": inputs}
@@ -189,11 +189,11 @@ class LoopState:
         return values
 
     def can_step_down(self, run: Run) -> bool:
-        """Whether a restart as a whole gives up only steps of this start."""
+        """Whether a restart as a whole rolls back only steps of this start."""
         return self._script.can_step_down() and not run.is_new_start
 
     def _roots(self) -> Roots:
-        """All that the recorder does not restore."""
+        """Returns the objects that the recorder does not restore."""
         inventory = self.inventory
         models = {name: each for name, each in inventory.stateful.items() if isinstance(each, torch.nn.Module) and not _is_metric(each)}
         walked = (torch.nn.Module, torch.optim.Optimizer)

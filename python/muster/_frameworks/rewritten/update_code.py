@@ -1,4 +1,4 @@
-"""Whether code of the script runs within an update. It may change the loop's state in any step, whatever earlier steps have shown."""
+"""Whether code of the script runs within an update. Such code may change the loop's state in any step, even if earlier steps did not."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ def _last_name(key: str) -> str:
 
 
 def _step_of(value: Any) -> Any:
-    """Without `__getattr__` of the object, which may raise anything."""
+    """Avoids the object's `__getattr__`, which may raise anything."""
     own = vars(value).get("step") if type(value).__dictoffset__ else None
     step = own or getattr(type(value), "step", None)
     return step if callable(step) else None
 
 
 def _is_scripts(function: Any) -> bool:
-    """Also what it wraps. A callable without code, such as a `functools.partial`, may be anything."""
+    """Checks wrapped functions too. A callable without code, such as a `functools.partial`, counts as the script's."""
     while function is not None and not any(function is each for each in declared_stateless):
         code = getattr(function, "__code__", None)
         if code is None or not is_installed(code.co_filename):

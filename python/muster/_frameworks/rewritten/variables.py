@@ -70,7 +70,7 @@ class Recorder:
 
 
 def _reduced(derive: Callable[[Any], Any], value: Any) -> Any:
-    """For an object that the loop has made. None if pickle needs no help."""
+    """Returns how to pickle an object that the loop has made, or None if pickle needs no help."""
     if isinstance(value, torch.optim.Optimizer):
         raise TypeError("it is an optimizer that was made inside the loop")
     if passes.is_loader(value):

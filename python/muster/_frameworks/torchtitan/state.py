@@ -110,7 +110,7 @@ def _without_shards(value: Any) -> Any:
 
 
 def _filled(current: Any, saved: Any) -> Any:
-    """Returns `saved` with the current shards. Its other tensors leave the mapped file, for the current ones where they fit."""
+    """Returns `saved` with the current shards. Other tensors are copied from the mapped file, into the current ones if they fit."""
     if isinstance(current, DTensor):
         return current
     if type(saved) is dict:

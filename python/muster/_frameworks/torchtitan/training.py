@@ -87,7 +87,7 @@ class TitanTraining(Training):
     # ---- torchtitan's calls
 
     def hooks(self) -> Patches:
-        """They are set on the objects, so they also enclose the methods of subclasses."""
+        """The hooks are set on the objects, so they also enclose the methods of subclasses."""
         patches, metrics = Patches(), self._trainer.metrics_processor
         patches.wrap(self._engine, "load_checkpoint", self._load_checkpoint)
         patches.wrap(self._engine, "save_checkpoint", self._save_checkpoint)
@@ -99,7 +99,7 @@ class TitanTraining(Training):
         return patches
 
     def _load_checkpoint(self, plain: Callable[[], bool]) -> bool:
-        """A snapshot has all weights, so nothing is read from the storage if it is the newer one."""
+        """A snapshot has all weights, so nothing is read from the storage if the snapshot is newer."""
         step, total = self._step_to_load(), self._trainer.config.training.steps
         if step is None:
             has_loaded = plain()
@@ -109,7 +109,7 @@ class TitanTraining(Training):
         return self._has_resumed or plain()
 
     def _step_to_load(self) -> int | None:
-        """Returns None if only the checkpoint itself tells its step."""
+        """Returns None if only the checkpoint itself has its step."""
         options = self._trainer.config.checkpointer
         if options is None:
             return 0
@@ -128,14 +128,14 @@ class TitanTraining(Training):
         """A rank's own loss is only its share of the mean, which torchtitan adds up in the steps that it logs."""
         self._logged_loss = global_avg_loss
         stages = self._engine.parallelism_context.get_optional_mesh("pp")
-        if stages is not None:  # only the last stage has a loss, and a run shows that of any rank
+        if stages is not None:  # only the last stage has a loss, and a run shows the loss of any rank
             own = global_avg_loss if self._engine.pp_has_last_stage else 0.0
             self._logged_loss = torch.zeros(1, dtype=torch.float32, device=self._engine.device) + own
             dist.all_reduce(self._logged_loss, group=stages.get_group())
         return plain(step, global_avg_loss, *arguments, **named)
 
     def _performance(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
-        """torchtitan's own rates, for one GPU. It leaves out the utilization of a quantized model."""
+        """Reports torchtitan's own rates, for one GPU. torchtitan leaves out the utilization of a quantized model."""
         rates = plain(*arguments, **named)
         precision = getattr(self._engine, "precision", None)  # from 0.5 on
         dtype = getattr(precision, "param_dtype", None) or getattr(self._trainer.config.training, "mixed_precision_param", "")
@@ -159,7 +159,7 @@ class TitanTraining(Training):
 
 
 def _name(trainer: Any) -> str:
-    """A snapshot fits one mesh but for its shards, and must not override a later request to load something else."""
+    """A snapshot fits one mesh, except for its number of shards, and must not override a later request to load something else."""
     engine, options = trainer.engine, trainer.config.checkpointer
     sizes = {axis: getattr(engine.parallelism_context, axis) for axis in MESH_AXES}
     words = [type(engine.model_config).__qualname__.partition(".")[0], *(f"{axis}={size}" for axis, size in sizes.items() if size > 1)]

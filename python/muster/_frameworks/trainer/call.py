@@ -42,7 +42,7 @@ class Settings(NamedTuple):
 class TrainCall:
     """Enters Trainer's own `train()` in each group, with the same Trainer.
 
-    train_from: calls it with a `resume_from_checkpoint`
+    train_from: calls that method with a `resume_from_checkpoint`
     """
 
     def __init__(self, trainer: Any, train_from: Callable[[Any], Any], checkpoint: Any) -> None:
@@ -92,7 +92,7 @@ class TrainCall:
             raise
 
     def _own_step(self) -> int:
-        """Of the checkpoint from which Trainer would resume; 0 if that is torn."""
+        """Returns the step of the checkpoint from which Trainer would resume, or 0 if that checkpoint is torn."""
         folders = checkpoints.numbered(self._trainer).values() if self._checkpoint is True else [self._checkpoint]
         return max((int(step) for step in map(step_of, folders) if math.isfinite(step)), default=0)
 
@@ -131,12 +131,12 @@ class TrainCall:
             self._kept.script.start_over()
 
     def _agree(self, run: Run) -> bool:
-        """New processes take the settings of those that have trained. Returns whether none has."""
+        """New processes take the settings of the processes that have trained. Returns whether no process has trained."""
         trainer, kept = self._trainer, self._kept
         own = self._settings or Settings(self._checkpoint, trainer.args.output_dir, kept.tensorboard.own_folder())
         offers = gather((self._settings is not None, tuple(own), kept.callbacks.collective))
-        known = [settings for has_trained, settings, _ in offers if has_trained]
-        self._settings = Settings(*(known[0] if known else offers[0][1]))
+        of_trained = [settings for has_trained, settings, _ in offers if has_trained]
+        self._settings = Settings(*(of_trained[0] if of_trained else offers[0][1]))
         self._checkpoint, trainer.args.output_dir = self._settings.checkpoint, self._settings.output_dir
         kept.tensorboard.folder = kept.tensorboard.folder or self._settings.tensorboard
         kept.callbacks.collective.update(*(collective for _, _, collective in offers))
@@ -148,7 +148,7 @@ class TrainCall:
             if trainer.args.should_save:
                 checkpoints.set_aside_newest(trainer, run.say)
             gather(None)  # no rank looks for the newest checkpoint before that
-        return not known
+        return not of_trained
 
     def _note_wrappers(self) -> Callable[[], None]:
         """Returns a function that takes off what `train()` puts on the model, which it would put on twice."""
@@ -167,7 +167,7 @@ class TrainCall:
         return unwrap
 
     def _leave(self) -> None:
-        """Lets go of DDP, which holds the group, and of what an interrupted step has left."""
+        """Releases DDP, which holds the group, and the leftovers of an interrupted step."""
         trainer, unwrap, self._unwrap = self._trainer, self._unwrap, None
         if unwrap is None:
             return

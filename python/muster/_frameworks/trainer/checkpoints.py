@@ -15,23 +15,23 @@ STATE = "trainer_state.json"  # written last
 
 
 def prepare_repeat(trainer: Any, step: int) -> None:
-    """On the ranks that save, before the tail of `step` is repeated. Its save overwrites what a kill has torn."""
-    found = numbered(trainer)
-    if step not in found:
+    """Called on the ranks that save, before the tail of `step` is repeated. Its save overwrites what a kill has torn."""
+    folders = numbered(trainer)
+    if step not in folders:
         return
-    for unfinished in found[step].glob(".tmp??????"):  # safetensors writes under such a name
+    for unfinished in folders[step].glob(".tmp??????"):  # safetensors writes under such a name
         unfinished.unlink(missing_ok=True)
-    if max(found) == step and torn.is_whole(found[step] / STATE):
-        _finish_rotation(trainer, json.loads((found[step] / STATE).read_bytes()).get("best_model_checkpoint"))
+    if max(folders) == step and torn.is_whole(folders[step] / STATE):
+        _finish_rotation(trainer, json.loads((folders[step] / STATE).read_bytes()).get("best_model_checkpoint"))
 
 
 def set_aside_newest(trainer: Any, say: Callable[[str], None]) -> None:
-    """On the ranks that save, before `resume_from_checkpoint=True` takes the newest checkpoint and fails if that is torn."""
-    found = [path for _, path in sorted(numbered(trainer).items())]
-    if len(found) > 1 and not torn.is_whole(found[-1] / STATE) and torn.is_whole(found[-2] / STATE):
-        moved = torn.set_aside(found[-1])
+    """Called on the ranks that save, before `resume_from_checkpoint=True` takes the newest checkpoint and fails on a torn one."""
+    folders = [path for _, path in sorted(numbered(trainer).items())]
+    if len(folders) > 1 and not torn.is_whole(folders[-1] / STATE) and torn.is_whole(folders[-2] / STATE):
+        moved = torn.set_aside(folders[-1])
         if moved:
-            say(f"{found[-1]} has no complete {STATE}, so it was moved to {moved}; Trainer resumes from {found[-2]}")
+            say(f"{folders[-1]} has no complete {STATE}, so it was moved to {moved}; Trainer resumes from {folders[-2]}")
 
 
 def numbered(trainer: Any) -> dict[int, Path]:
@@ -40,7 +40,7 @@ def numbered(trainer: Any) -> dict[int, Path]:
 
 
 def _finish_rotation(trainer: Any, best: str | None) -> None:
-    """Trainer deletes checkpoints by their time of change, and one that is half deleted would look new."""
+    """Trainer deletes checkpoints by their time of change, and a half-deleted checkpoint would look new."""
     args = trainer.args
     if hasattr(trainer, "_rotate_checkpoints"):
         committed, trainer.state.best_model_checkpoint = trainer.state.best_model_checkpoint, best

@@ -18,7 +18,7 @@ from .snapshots import TrainerSnapshots
 
 
 class MusterCallback(TrainerCallback):
-    """The last callback, so it sees what the others have decided."""
+    """The last callback, so it sees what the other callbacks have decided."""
 
     def __init__(self, trainer: Any, level: Restarted, memory: TrainerSnapshots | None, trial: Any) -> None:
         self._trainer, self._level, self._memory, self._trial = trainer, level, memory, trial
@@ -33,7 +33,7 @@ class MusterCallback(TrainerCallback):
         patches.wrap(self._trainer, "training_step", self._training_step)
         self._trainer.add_callback(self)
         patches.callback(self._trainer.pop_callback, self)
-        if self._lacking and "MUSTER_FALLBACK_HOOKS" not in os.environ:  # under --elastic the driver has said what is missing
+        if self._lacking and "MUSTER_FALLBACK_HOOKS" not in os.environ:  # under --elastic the driver has printed what is missing
             rank.say_for_all(f"{self._lacking}; a stop waits for the end of an evaluation, and a kill in a save may leave a torn checkpoint")
 
     def _training_step(self, plain: Any, *arguments: Any, **named: Any) -> Any:
@@ -61,7 +61,7 @@ class MusterCallback(TrainerCallback):
         self._level.begin_tail()
 
     def on_prediction_step(self, args: Any, state: Any, control: Any, **_: Any) -> None:
-        """A stop does not wait for the end of Trainer's own evaluation. A script's own may have swapped the weights."""
+        """A stop does not wait for the end of Trainer's own evaluation. A script's own evaluation may have swapped the weights."""
         self._level.begin_tail()
         stock = not self._lacking and getattr(self._trainer.evaluate, "__module__", "").startswith(("transformers.", "trl."))
         if control.should_evaluate and stock and state.global_step > self._first_step and stop.reached() and not control.should_training_stop:

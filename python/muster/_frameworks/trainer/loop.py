@@ -63,7 +63,7 @@ class TrainingLoop(LoopHooks):
         self._entry: Resume | None = None
         self._saved: dict[str, Any] = {}
         self._restored: dict[str, Any] = {}  # the objects with tensors
-        self._recovers = self._resumes = bool(run.step)  # the latter until the restored epoch is entered
+        self._recovers = self._resumes = bool(run.step)  # `_resumes` holds only until the restored epoch is entered
         self._stepped = self._in_tail = self._synced = False
         self._evaluation: tuple[Any, ...] = ()  # the arguments of Trainer's tail that say how to evaluate
 
@@ -157,7 +157,7 @@ class TrainingLoop(LoopHooks):
         trainer.current_flos = self._sums.operations
 
     def _watch(self) -> None:
-        """After Trainer's set-up, so that the attributes which that assigns do not count as changed by training."""
+        """After Trainer's set-up, so that the attributes which the set-up assigns do not count as changed by training."""
         self._kept.script.watch(lambda: objects.roots(self._trainer, self._kept.callbacks.named(), self._restored))
 
     def _save(self) -> dict[str, Any]:
@@ -282,8 +282,8 @@ class TrainingLoop(LoopHooks):
             self._tail_of_epoch(plain, (running_loss, self._progress.grad_norm if grad_norm is None else grad_norm, *others))
 
     def _commit(self) -> None:
-        """A collective between the update and the commit puts the step at risk. Once the callbacks have run one in
-        `on_step_end`, that is part of the tail."""
+        """A collective between the update and the commit puts the step at risk. Once the callbacks have run a collective in
+        `on_step_end`, that hook is part of the tail."""
         trainer, collective = self._trainer, self._kept.callbacks.collective
         loss = self._sums.take_step_loss()
         self._progress.step_end_due = STEP_END in collective

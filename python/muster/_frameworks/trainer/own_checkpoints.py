@@ -1,4 +1,4 @@
-"""The checkpoints that a Trainer writes for the script: which are whole, and from which one a restart resumes."""
+"""The checkpoints that a Trainer writes for the script: which checkpoints are whole, and from which a restart resumes."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def folder_of_step(trainer: Any, trial: Any) -> str:
 
 @tolerated("log a save of Trainer")
 def note(training: TrainingNotes, trainer: Any, trial: Any) -> None:
-    """Trainer makes one step too many after it has resumed from its last one."""
+    """Trainer makes one step too many if it resumes from the checkpoint of its last step."""
     resumable = not (trainer.control.should_training_stop or trainer.args.save_only_model or _has_own_parameters(trainer))
     training.saves(folder_of_step(trainer, trial), trainer.state.global_step, resumable)
     if resumable and not trainer.args.ignore_data_skip:  # see `choose`
@@ -59,7 +59,7 @@ def note(training: TrainingNotes, trainer: Any, trial: Any) -> None:
 
 
 def _has_own_parameters(trainer: Any) -> bool:
-    """Trainer's checkpoint has only those of rank 0."""
+    """Trainer's checkpoint has only rank 0's copy of the parameters that DDP ignores."""
     return bool(trainer.args.world_size > 1 and ddp_ignored.trained(trainer.model))
 
 
@@ -104,12 +104,12 @@ def _numbered(folder: Path) -> list[Path]:
 
 
 def _is_torn_newest(path: Path, folder: Path) -> bool:
-    """Another rank may have set it aside a moment ago."""
+    """Another rank may have set the checkpoint aside a moment ago."""
     return path.parent == folder and ((_numbered(folder)[:1] == [path] and not torn.is_whole(path / STATE)) or torn.was_set_aside(path))
 
 
 def _newest_whole(folder: Path) -> str | None:
-    """Sets aside the newer ones, on which Trainer would fail. The log of saves lacks those of a run under torchrun."""
+    """Sets aside the newer, torn checkpoints, on which Trainer would fail. The log of saves lacks the saves of a run under torchrun."""
     for path in _numbered(folder):
         if torn.is_whole(path / STATE):
             return str(path)

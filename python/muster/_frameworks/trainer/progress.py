@@ -28,12 +28,12 @@ class Origin(NamedTuple):
 
 
 class Progress:
-    """What it saves is plain data, so that every release of transformers can take it. Fields that are new there keep their defaults.
+    """Saves plain data, which every release of transformers can load. Fields that a release has added keep their defaults.
 
     epoch, steps: the epoch of the last commit, and how many of its steps are done
     closed: that epoch's `on_epoch_end` is done, with the evaluation that follows
     step_end_due: the callbacks' `on_step_end` belongs to the tail and has not run
-    grad_norm, learning_rate: of the last step, for its log line
+    grad_norm, learning_rate: the values of the last step, for its log line
     started: when training would have begun, had it never been stopped
     """
 
@@ -70,7 +70,7 @@ class Progress:
         }
 
     def load(self, saved: dict[str, Any], steps_per_epoch: int) -> None:
-        """May be called again: callbacks change some of this when an epoch begins."""
+        """May be called again: callbacks change some of this state when an epoch begins."""
         trainer = self._trainer
         self.epoch, self.steps, self.closed, self.step_end_due = saved["position"]
         self.grad_norm, self.learning_rate = saved["last_step"]

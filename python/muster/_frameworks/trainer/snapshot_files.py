@@ -1,5 +1,5 @@
-"""The files of a Trainer's snapshot. Trainer's own methods write and read them: those of a subclass might upload a checkpoint, or
-save only a part of the model. Under FSDP they would gather it, so `shards` takes their place."""
+"""The files of a Trainer's snapshot. Trainer's own methods write and read them: a subclass's methods might upload a checkpoint,
+or save only a part of the model. Under FSDP, Trainer's methods would gather the model, so `shards` takes their place."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ def _load_shards(trainer: Any, folder: Folder) -> None:
 
 
 def _load_distributed_checkpoint(trainer: Any, plain: Callable[[str], None], folder: str) -> None:
-    """Accelerate loads only the entries that the optimizer has already, which for a new one are none."""
+    """Accelerate loads only the entries that the optimizer has already, and a new optimizer has none."""
     from torch.distributed.checkpoint.state_dict import get_optimizer_state_dict
 
     get_optimizer_state_dict(trainer.model, accelerate_state.inner(trainer.optimizer))  # creates them

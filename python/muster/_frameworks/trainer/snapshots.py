@@ -26,7 +26,7 @@ from .progress import SUMS, Origin
 from .resuming import GlobalStep, Position
 
 CONSTANT_MODELS = ("ref_model", "teacher_model", "reward_model")  # of TRL
-REPLICATED_OPTIMIZERS = ("torch.optim.", "bitsandbytes.", "transformers.")  # others may have a state of each rank
+REPLICATED_OPTIMIZERS = ("torch.optim.", "bitsandbytes.", "transformers.")  # other optimizers may have per-rank state
 
 
 def _save_gathers(trainer: Any) -> bool:
@@ -47,8 +47,8 @@ class TrainerSnapshots(LoopHooks):
         self._origin, self._first_world_size = Origin(), trainer.args.world_size
         self._samples = self._global_batch()
         self._epoch = self._steps = 0  # the position
-        self._loss: Any = 0.0  # since the last log line
-        self._lacking_loss = 0.0  # in Trainer's sum
+        self._loss: Any = 0.0  # summed since the last log line
+        self._lacking_loss = 0.0  # the part of that loss that Trainer's sum lacks
         self._install()
         self._has_settings = False
         patches.wrap(transformers.trainer, "deepspeed_load_checkpoint", self._before_load)
@@ -66,7 +66,7 @@ class TrainerSnapshots(LoopHooks):
     # ---- resuming
 
     def checkpoint(self, own_step: float) -> str | None:
-        """The snapshot as a `resume_from_checkpoint`, unless the script's own is newer."""
+        """The snapshot as a `resume_from_checkpoint`, unless the script's own checkpoint is newer."""
         trainer, snapshots, resuming = self._trainer, self.snapshots, self._resuming
         own_skip.note_source(self._position, trainer, own_step)
         is_resized = snapshots.world_size != trainer.args.world_size

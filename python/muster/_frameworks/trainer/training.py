@@ -17,7 +17,7 @@ from .call import TrainCall
 from .events import MusterCallback
 from .snapshots import TrainerSnapshots
 
-OPTIONS = ("learning_rate", "max_steps", "num_train_epochs")  # that tell trainings apart
+OPTIONS = ("learning_rate", "max_steps", "num_train_epochs")  # they tell trainings apart
 
 
 class TrainerTraining(adapters.Training):
@@ -79,7 +79,7 @@ class TrainerTraining(adapters.Training):
         return self._memory
 
     def _newest_checkpoint(self, level: Restarted, memory: TrainerSnapshots | None) -> Any:
-        """The newer of the snapshot and the script's own."""
+        """Returns the newer of the snapshot and the script's own checkpoint."""
         own, line = own_checkpoints.choose(self._trainer.args, level.notes, self._asked) or (self._asked, "")
         snapshot = memory and memory.checkpoint(own_checkpoints.step_of(own))
         if line and not snapshot:
