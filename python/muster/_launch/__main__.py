@@ -32,11 +32,11 @@ def main() -> None:
             follow_files(run_folder, when_rank)
             gate_gpus()
             if script.in_groups() and not program.trains_only_through_elastic():
-                garbage_collection.end_loading()  # the prelude has its own
+                garbage_collection.end_loading()  # `Prelude` defers collections by itself
                 Session(spare).run(program)
             elif not spare:  # the script would train without a rank
                 program.run()
-    except Exception as error:  # noqa: BLE001 - of the script
+    except Exception as error:  # noqa: BLE001 - the script has raised it
         report(error)
         sys.exit(1)
 

@@ -1,4 +1,4 @@
-"""Lets a script that runs under `--elastic` without an adapter be a rank of an unmanaged command in its own eyes, so that
+"""Lets a script that runs under `--elastic` without an adapter behave as a rank of an unmanaged command, so that
 `muster.step` and the hooks of `muster._recovery` show its progress, stop it at a saved step and set torn checkpoints aside."""
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from ..preload.muster_spare import Spare
 
 PRELOAD = os.path.join(os.path.dirname(os.path.dirname(__file__)), "preload")  # the folder of `sitecustomize`
-PLACE = ("rank", "localRank", "worldSize", "hostOf", "device")  # what a form says that does not change with each group
+PLACE = ("rank", "localRank", "worldSize", "hostOf", "device")  # the fields of a form that do not change with each group
 
 
 class Successor:
@@ -58,7 +58,7 @@ class Successor:
 class Unmanaged:
     """Takes the place of `script.Script`, and of its link, from its construction on.
 
-    has_hooks: a `Successor` has set them"""
+    has_hooks: a `Successor` has set the import hooks"""
 
     def __init__(self, worker: ScriptWorker, has_hooks: bool) -> None:
         self._worker = worker
@@ -86,7 +86,7 @@ class Unmanaged:
             self._worker.watch_for_hangs()
             return
         self._worker.agent.link.send(kind, **fields)
-        if kind == "handling":  # Muster has saved what it can, so the master need not wait for the script's end to store that
+        if kind == "handling":  # Muster has saved what it can, so the master need not wait for the script's end to store that state
             self._worker.agent.tell_left(self.generation, -1)
 
     def listen(self, told: Callable[[str], None]) -> None:
@@ -94,7 +94,7 @@ class Unmanaged:
         self._told = told
 
     def _stop(self, halts: bool) -> None:
-        """On a thread of its own. Ranks that halt agree on their last step through the store at these variables."""
+        """Runs on a thread of its own. Ranks that halt agree on their last step through the store at these variables."""
         host, port = self._worker.store_endpoint
         os.environ.update(MASTER_ADDR=host, MASTER_PORT=str(port))
         number = self._worker.own_end.signal if self._worker.own_end.is_wanted() else signal.SIGTERM

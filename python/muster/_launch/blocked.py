@@ -1,4 +1,4 @@
-"""Finds a prelude that waits in a stand-in group for something that the ranks did long ago."""
+"""Finds a prelude that waits in a fake group for something that the ranks did long ago."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ FRAMES_SHOWN = 4
 class BlockedWatch:
     """Watches the thread that makes it, until `end`.
 
-    seconds: that the ranks took for the prelude
+    seconds: how long the ranks took for the prelude
     give_up: called with a reason, on another thread
     """
 
@@ -51,7 +51,7 @@ def _stack_of(thread: WatchedThread) -> list[traceback.FrameSummary]:
 
 
 def _waits(thread: WatchedThread, stack: list[traceback.FrameSummary]) -> bool:
-    """Not for a disk, a download, a child process, a lock or another new process."""
+    """Whether the thread waits, and not for a disk, a download, a child process, a lock or another new process."""
     own = [each.filename for each in stack if "-packages/" in each.filename or not each.filename.startswith(STANDARD_LIBRARY)]
     is_expected = any(part in each.filename for each in stack for part in ("/filelock/", "/subprocess.py", "/multiprocess", "/ssl.py"))
     return thread.status().sleeps and not is_expected and bool(own) and not own[-1].startswith(PACKAGE) and not thread.waits_for_child()

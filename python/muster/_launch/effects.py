@@ -1,4 +1,4 @@
-"""What a prelude does outside its process. It happens once; a process that repeats the prelude finds it done."""
+"""What a prelude does outside its process. Each effect happens once; a process that repeats the prelude finds the effect done."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ NEEDS_EFFECTS = "the script needs its effects"
 class ScriptStart(NamedTuple):
     """One start of the script by all ranks together.
 
-    began: when they last had its effects
-    repeats: they have run it before, and continue from a step
-    skips: its effects are still there
+    began: when the ranks last ran the script with its effects
+    repeats: the ranks have run the script before, and continue from a step
+    skips: the script's effects are still there
     """
 
     generation: int
@@ -40,7 +40,7 @@ class ScriptStart(NamedTuple):
 def next_start(former: ScriptStart | None, generation: int, world_size: int, resumes: bool, now: float) -> ScriptStart:
     """Pure. At another world size the script may write other files, such as a shard of the data for each rank.
 
-    former: the newest on this host, which another rank of the same generation may have noted"""
+    former: the newest start on this host, which another rank of the same generation may have noted"""
     if former and former.generation == generation:
         return former
     if former and resumes and former.world_size == world_size:
@@ -51,10 +51,10 @@ def next_start(former: ScriptStart | None, generation: int, world_size: int, res
 class Effects:
     """Made before the script starts.
 
-    record: of the ranks, if this process stands in
+    record: the ranks' record, if this process runs the prelude in a fake group
     resumes: the ranks run the script together, and then continue from a step
-    first: of the run's first prelude, if this is a later one
-    step: after which training resumes; 0 in a spare
+    first: the footprint of the run's first prelude, if this is a later prelude
+    step: the step after which training resumes; 0 in a spare
     """
 
     def __init__(
@@ -82,7 +82,7 @@ class Effects:
         native = [NativeFile(*each) for each in first.native] if step else []
         self._saved = SavedFiles(native, step, say)
         for file in native:
-            if file.kind == MAPPED:  # a mapping would stay with the stand-in that `RunFiles` gives the script
+            if file.kind == MAPPED:  # a mapping would stay with the substitute file that `RunFiles` gives the script
                 host.note(f"rewritten {file.path}")
         self.sources = Sources(host, self.start.repeats, record.sources if record else b"", say)
         self._folders, self.own_output = Folders(first, say), OwnOutput(host, first.absent, say)

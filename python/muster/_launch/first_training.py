@@ -1,5 +1,5 @@
-"""What a run notes about the training that recovers in place. A script with several may skip those that it has finished, so the
-master compares the next one with it."""
+"""What a run notes about the training that recovers in place. A script with several trainings may skip the finished ones, so the
+master compares the next training with the note."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from .._state.digest import DIGEST_BYTES, LIBRARIES, digest
 from .footprint import run_note
 from .record import Record
 
-FOLDER, BEFORE_SECOND = "restart/first-folder", "first-training"  # notes
+FOLDER, BEFORE_SECOND = "restart/first-folder", "first-training"  # the names of notes
 SKIPS_FIRST = "it now skips its first training, and the saved state is that training's"  # a reason not to recover in place
 
 

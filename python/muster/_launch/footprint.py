@@ -30,15 +30,15 @@ class Footprint(NamedTuple):
 
     @staticmethod
     def merged(parts: Iterable[Footprint]) -> Footprint:
-        """Where ranks have read the clock in different seconds, the folder of the first one counts."""
+        """Where ranks have read the clock in different seconds, the first rank's folder counts."""
         absent, made, dated, native = ([entry for each in field for entry in each] for field in zip(*parts))
         first_dated = tuple(sorted(dict(reversed(dated)).items()))
-        files = {file[0]: file for file in native}  # the newest description of each
+        files = {file[0]: file for file in native}  # the newest description of each file
         return Footprint(tuple(sorted(set(absent))), tuple(sorted(set(made))), first_dated, tuple(sorted(files.values())))
 
     @staticmethod
     def noted() -> Footprint:
-        """By an earlier start of this run."""
+        """Returns the footprint that an earlier start of this run has noted."""
         return Footprint.of(run_note(NOTE).read())
 
     @staticmethod

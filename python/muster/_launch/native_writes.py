@@ -1,6 +1,6 @@
 """Finds the effects of a prelude that `RunFiles` cannot leave out in a later process: writes by native code, and requests to servers.
 
-A spare would repeat them while the ranks train, so none runs ahead. A process that replaces a rank has to repeat them, and
+A spare would repeat these effects while the ranks train, so no spare runs ahead. A process that replaces a rank has to repeat them, and
 `saved_files` undoes that for the files.
 """
 
@@ -68,11 +68,11 @@ class Writes(NamedTuple):
 def judge(ranks: Sequence[Writes]) -> tuple[str, list[NativeFile]]:
     """Pure. Returns why no spare may run the prelude, if there is a reason, and the files that native code writes in it.
 
-    A spare stands in for the second rank, so it does not repeat what only the first is known to do."""
+    A spare runs the prelude as the second rank, so it does not repeat what only the first rank is known to do."""
     files = {file.path: file for rank in ranks for file in rank.own}
-    known = {*files, *(path for rank in ranks for path in rank.guarded)}
+    attributed = {*files, *(path for rank in ranks for path in rank.guarded)}
     programs = {times for rank in ranks for times in rank.programs}
-    changed = {file.path: file for rank in ranks for file in rank.changed if file.path not in known}
+    changed = {file.path: file for rank in ranks for file in rank.changed if file.path not in attributed}
     unknown = [file for file in changed.values() if not any(start <= file.modified_ns / 1e9 <= end for start, end in programs)]
     reason = ranks[min(1, len(ranks) - 1)].reason or next((_writes(file.path) for file in unknown), "")
     return reason, [*files.values(), *unknown][:FILES_MAX]
@@ -81,7 +81,7 @@ def judge(ranks: Sequence[Writes]) -> tuple[str, list[NativeFile]]:
 class NativeWrites:
     """Watches a prelude, from its construction until `end`. It uses no audit hook, which would slow every step.
 
-    give_up: of a spare, which may take another branch than the ranks did. It is called before a statement or a request has its effect
+    give_up: for a spare, which may take another branch than the ranks did; called before a statement or a request has its effect
     """
 
     def __init__(self, give_up: Callable[[str], object] = lambda reason: None) -> None:
@@ -110,7 +110,7 @@ class NativeWrites:
     def seen(self, folders: Iterable[str]) -> Writes:
         """Stops watching, and returns the writes.
 
-        folders: that the script has made"""
+        folders: the folders that the script has made"""
         self.end()
         for path in _open_for_writing():
             if path not in self._inherited and path not in self._guarded and not path.endswith(("-wal", "-shm", "-journal")):
@@ -147,7 +147,7 @@ class NativeWrites:
         return plain(*arguments, **named)
 
     def _run(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
-        """`Children` runs a program only once, so what it writes is not repeated."""
+        """`Children` runs a program only once, so the program's writes are not repeated."""
         began = time.time()
         try:
             return plain(*arguments, **named)
@@ -160,7 +160,7 @@ class NativeWrites:
         return plain(connection, method, *arguments, **named)
 
     def _connect(self, plain: Callable[..., Any], own: socket.socket, address: Any) -> Any:
-        """What another protocol than that of `http.client` asks of its server cannot be seen."""
+        """Muster sees the requests only of `http.client`, so any other connection counts as a write."""
         result = plain(own, address)
         if isinstance(address, tuple) and own.type == socket.SOCK_STREAM and _is_of_script(but=("http", "urllib3")):
             self._found(f"the script connects to {address[0]}:{address[1]} before training")
@@ -181,7 +181,7 @@ class NativeWrites:
 
         if os.path.isfile(path) and _is_of_script():
             connection.set_trace_callback(runs)
-        self._guard(path)  # so that a logger's database, or one that has only got its tables, is not taken for an unknown write
+        self._guard(path)  # so that a logger's database, or a database that has only got its tables, is not taken for an unknown write
         return connection
 
 
@@ -190,7 +190,7 @@ def _writes(path: str) -> str:
 
 
 def _is_of_script(but: Sequence[str] = ()) -> bool:
-    """Whether the script has made the running call, and not through one of these or of the harmless packages."""
+    """Whether the script has made the running call, and not through a package in `but` or in `HARMLESS`."""
     for frame in frames():
         if not is_installed(frame.f_code.co_filename):
             break
@@ -208,7 +208,7 @@ def _is_output(path: str) -> bool:
 
 
 def _is_sqlite(path: str) -> bool:
-    """By its name: closing a file would release the locks that SQLite holds on it."""
+    """Decides by the name: closing a file would release the locks that SQLite holds on it."""
     return path.endswith((".db", ".sqlite", ".sqlite3"))
 
 

@@ -17,12 +17,12 @@ def is_within(path: str, folders: set[str]) -> bool:
 
 
 def is_temporary(path: str) -> bool:
-    """Whether it is in the folder for temporary files, and not in one of the script's that happens to lie there."""
+    """Whether the path is in the folder for temporary files, and not in the script's working folder, which may be inside that folder."""
     folder = temporary_folder()
     return is_within(path, {folder}) and not is_within(path, {os.getcwd()} - {folder, os.sep})
 
 
 def temporary_folder() -> str:
-    """`tempfile.gettempdir` would fix it before the script has chosen it, and holds a lock while it tries one."""
+    """`tempfile.gettempdir` would fix the folder before the script has chosen one, and holds a lock while it tries each candidate."""
     chosen = (tempfile.tempdir, *map(os.environ.get, ("TMPDIR", "TEMP", "TMP")))
     return next((os.path.abspath(each) for each in chosen if each and os.path.isdir(each)), "/tmp")

@@ -28,7 +28,7 @@ LOCAL_RANK = "${local_rank}"
 class Prelude:
     """Begins with its construction.
 
-    adapted: the packages that have an adapter, and those of the adapters
+    adapted: the packages that have an adapter, and the packages of the adapters
     on_backward: called before each backward pass, by which a script shows that it trains without an adapter
     """
 
@@ -45,17 +45,17 @@ class Prelude:
         self.patches.wrap(torch.nn.parallel.DistributedDataParallel, "__init__", self._wrap_in_ddp)
 
     def watch(self, owner: type, names: Iterable[str]) -> None:
-        """These attributes tell the rank."""
+        """Watches these attributes, which reveal the rank."""
         self._reads.watch(owner, dict.fromkeys(names, Tie.RANK))
 
     def reads_world_size(self) -> bool:
-        """Whether the script's own code has done so."""
+        """Whether the script's own code has read the world size."""
         return self._reads.has(Tie.SIZE)
 
     def end(self, inputs: Mapping[str, Any], ties: Mapping[Tie, str]) -> Outcome:
         """The script is about to train.
 
-        ties: known from elsewhere"""
+        ties: the ties that other watchers have found"""
         self.patches.close()
         seed = torch.initial_seed()
         digests = {SEED: digest(None if seed == self._seed else seed), **{name: digest(value) for name, value in inputs.items()}}
@@ -73,7 +73,7 @@ class Prelude:
         return plain(*arguments, **named)
 
     def _freeze(self) -> None:
-        """Spares each recovery a collection over all that frameworks have loaded. It comes before the first DDP, whose
+        """Saves each recovery a garbage collection over the frameworks' objects. It comes before the first DDP, whose
         reducer has to be collected with its group."""
         if not self._frozen:
             self._frozen = True
@@ -104,7 +104,7 @@ def _seed_generators(rank: int) -> int:
     return seed
 
 
-def can_stand_in() -> bool:
+def register_fake_backend() -> bool:
     """Registers the backend "fake", whose collectives send nothing. False if this PyTorch lacks it."""
     try:
         importlib.import_module("torch.testing._internal.distributed.fake_pg")

@@ -45,7 +45,7 @@ class Program:
         return any(b"elastic" in source and IMPORTS_MUSTER.search(source) and _calls_elastic(source) for source, _ in self.own_modules())
 
     def trains_only_through_elastic(self) -> bool:
-        """A script that also has a framework's loop may take either, as its arguments say."""
+        """A script that also has a framework's loop may take either loop, as its arguments say."""
         if not self.calls_elastic():
             return False
         sources = [source for source, _ in self.own_modules()]
@@ -75,7 +75,7 @@ class Program:
         rewrite: Callable[[ast.Module, str], ast.Module] = lambda tree, path: tree,
         read: Callable[[str], bytes] = lambda path: Path(path).read_bytes(),
     ) -> None:
-        """Runs it as the module `__main__`."""
+        """Runs the program as the module `__main__`."""
         spec = _main_spec(self._module) if self._module else None
         path = str(spec.origin) if spec else os.path.abspath(self._path)
         if not spec and not os.path.exists(path):

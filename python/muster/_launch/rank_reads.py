@@ -52,16 +52,16 @@ FRAMEWORKS = {
     *("lightning", "pytorch_lightning", "lightning_fabric", "lightning_utilities", "fsspec"),
 }
 
-# They read on behalf of their caller.
+# These modules read on behalf of their caller.
 GO_BETWEENS = ("os", "collections.abc", "_collections_abc", "torch.utils.data.distributed", "torchdata.stateful_dataloader.sampler")
-WHOLE_ENVIRONMENT = ("__iter__", "copy", "__contains__")  # functions of those that copy it, or test for a name
+WHOLE_ENVIRONMENT = ("__iter__", "copy", "__contains__")  # their functions that copy the environment, or test for a name
 OWN = ("muster._patching", __name__)
 
 
 class RankReads:
     """Watches from its construction until `patches` are undone.
 
-    adapted: the packages that have an adapter, and those of the adapters; it may grow
+    adapted: the packages that have an adapter, and the packages of the adapters; the collection may grow
     """
 
     def __init__(self, patches: Patches, adapted: Collection[str]) -> None:
@@ -76,16 +76,16 @@ class RankReads:
             when_imported(module, self._watch)
 
     def watch(self, owner: type, attributes: Mapping[str, Tie]) -> None:
-        """Reading one of these from an instance makes its tie."""
+        """Reading one of these attributes from an instance makes its tie."""
         for name, tie in attributes.items() if self._patches.active else ():
             self._patches.set(owner, name, _Watched(owner, name, functools.partial(self._attribute, name, tie)))
 
     def has(self, tie: Tie) -> bool:
-        """So far."""
+        """Whether a read has made this tie so far."""
         return tie in self._ties
 
     def ties(self) -> dict[Tie, str]:
-        """Each with the first read that has made it."""
+        """Returns each tie with the first read that has made it."""
         for module in list(sys.modules.values()):
             path = getattr(module, "__dict__", {}).get("__file__")
             if isinstance(path, str) and not is_library(path):
@@ -137,7 +137,7 @@ class RankReads:
 
 
 def _subscripts(frame: FrameType) -> bool:
-    """Whether it evaluates `os.environ[name]`, rather than `dict(os.environ)` or the like."""
+    """Whether the frame evaluates `os.environ[name]`, rather than `dict(os.environ)` or the like."""
     names = (dis.opname[code] for code in reversed(frame.f_code.co_code[: frame.f_lasti + 1 : 2]))
     return next(name for name in names if name != "CACHE") in ("BINARY_SUBSCR", "BINARY_OP")
 
@@ -149,7 +149,7 @@ def _runs_on_rank_zero(module: ModuleType, name: str) -> bool:
 
 
 class _Watched:
-    """Stands in a class for a property, a method or an attribute of the instances, and reports each value that is read."""
+    """Replaces a class's property, method or instance attribute, and reports each value that is read."""
 
     def __init__(self, owner: type, name: str, report: Callable[[Any], None]) -> None:
         self._plain = inspect.getattr_static(owner, name, ABSENT)

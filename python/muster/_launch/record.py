@@ -20,7 +20,7 @@ class Tie(enum.Enum):
     RANK = "rank"
     MAIN = "main"  # only on whether the rank, or the local rank, is 0
     SIZE = "size"
-    GROUP = "group"  # on the process group itself, so that no process can bring it into another
+    GROUP = "group"  # on the process group itself, so that no process can bring the result into another group
     WRITES = "writes"  # on running while no rank trains, because its effects cannot be left out
 
 
@@ -34,7 +34,7 @@ class Place(NamedTuple):
 
     @staticmethod
     def of(form: dict[str, Any]) -> Place:
-        """The true one."""
+        """Returns the true place of the form's worker."""
         return Place(form["rank"], form["localRank"], form["worldSize"], local_world_size(form))
 
 
@@ -56,13 +56,13 @@ class Outcome(NamedTuple):
 
 
 class Record(NamedTuple):
-    """The same on all ranks.
+    """The outcomes of the prelude, which are the same on all ranks.
 
-    generation: in which the ranks ran the prelude; it identifies the record
+    generation: the generation in which the ranks ran the prelude; it identifies the record
     inputs, generators, own_results: by rank; a single entry stands for all ranks
     collectives: the name and the pickled result of each collective
     began, seconds, sources: when the ranks first began the script, how long the prelude took, and `Sources.packed`; these
-        are those of the rank that has the record
+        three fields come from the rank that has the record
     """
 
     generation: int
@@ -80,7 +80,7 @@ class Record(NamedTuple):
 
     @staticmethod
     def of(generation: int, place: Place, outcomes: list[Outcome], collectives: list[tuple[str, bytes]]) -> Record:
-        """From the outcomes of all ranks."""
+        """Makes the record from the outcomes of all ranks."""
         ties = {tie: reason for outcome in reversed(outcomes) for tie, reason in outcome.ties.items()}
         inputs = [outcome.inputs for outcome in outcomes]
         differing = next(filter(None, (_difference(inputs[0], other) for other in inputs)), None)
@@ -101,7 +101,7 @@ class Record(NamedTuple):
         return not {Tie.RANK, Tie.GROUP, Tie.WRITES} & self.ties.keys()
 
     def difference(self, outcome: Outcome, rank: int) -> str | None:
-        """The name of an input that this rank had otherwise."""
+        """Returns the name of an input in which the outcome differs from this rank's."""
         return _difference(self.inputs[rank % len(self.inputs)], outcome.inputs)
 
     def objection(self, outcome: Outcome, ran_as: Place, wanted: Place) -> str | None:
@@ -132,7 +132,7 @@ class Record(NamedTuple):
         return [choice.line(), *(() if choice.level is levels.Level.FROM_MEMORY else costs[:1])]
 
     def dumps(self) -> bytes:
-        """Signed, for the store and for the host's folder."""
+        """Returns the signed record, for the store and for the host's folder."""
         return signing.sign(pickle.dumps(self))
 
     @staticmethod

@@ -19,7 +19,7 @@ Watch = Callable[[type, "Iterable[str]"], None]
 REWRITERS = ["muster._frameworks.rewritten.rewriting:rewrite"]
 LOOP = "_muster_loop"  # a variable of each module whose loop is rewritten
 
-# Other frameworks import these, so their version matters only once a script trains through them.
+# Other frameworks import these packages, so their version matters only once a script trains through them.
 OFTEN_UNUSED = ("accelerate", "lightning.fabric", "lightning_fabric")
 
 _seen: set[str] = set()  # the modules whose adapter this process has made
@@ -40,9 +40,9 @@ class Adapters:
         self._active = False
 
     def activate(self, watch: Watch, give_up: Callable[[str], None]) -> None:
-        """Before the script starts.
+        """Called before the script starts.
 
-        watch: gets each class of a framework with its attributes that tell the rank
+        watch: gets each class of a framework with its attributes that reveal the rank
         give_up: gets the reason if a framework is unknown, or may be patched only in part"""
         self._active = True
         for module, target in {**ADAPTERS, **registered_adapters()}.items():
@@ -76,7 +76,7 @@ class Adapters:
 
 
 def follow(target: str, module: ModuleType) -> bool:
-    """In a script that is restarted as a whole. Returns whether the adapter acts in such a script."""
+    """Installs an adapter in a script that is restarted as a whole. Returns whether the adapter acts in such a script."""
     if not getattr(_load(target), "follows", False):
         return False
     if module.__name__ not in _seen:

@@ -76,7 +76,7 @@ def _recall() -> None:
 
 
 def _fetched() -> bytes | None:
-    """On a host without the run folder. A launcher leaves the one connection of a rank to its child."""
+    """Fetches the note on a host without the run folder. A launcher leaves the one connection of a rank to its child."""
     if LAUNCHER in sys.modules or LAUNCHER in getattr(sys, "orig_argv", ()):
         return None
     script.connected()
@@ -84,7 +84,7 @@ def _fetched() -> bytes | None:
 
 
 def include(footprint: Footprint) -> None:
-    """Adds to this process's footprint, such as that of the prelude so far, if `Effects` has tracked it."""
+    """Adds a footprint to this process's, such as the prelude's footprint so far, if `Effects` has tracked it."""
     global _own
     _own = Footprint.merged([_own, footprint])
 
@@ -97,13 +97,13 @@ def _end() -> None:
 
 
 def will_resume() -> None:
-    """All ranks. A snapshot names its dated folders itself."""
+    """Called by all ranks. A snapshot names its dated folders itself."""
     rank.this().trains()
     _write(Footprint.merged([_noted, *gather(_own)])._replace(dated=()))
 
 
 def will_not_resume() -> None:
-    """Any rank. A script may skip a training whose output it finds."""
+    """Called by any rank. A script may skip a training whose output it finds."""
     _write(NO_FOOTPRINT)
 
 

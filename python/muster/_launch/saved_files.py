@@ -1,6 +1,6 @@
 """Undoes what a later process does to the files that the prelude writes through native code, such as recreating a table of results.
 
-Each file is copied before the script starts, and put back before training resumes. No rank trains in between. The copy lies
+Each file is copied before the script starts, and put back before training resumes. No rank trains in between. The copy is stored
 beside the file, so that all processes which see the file, on any host, share one copy.
 """
 
@@ -19,7 +19,7 @@ LOCKED_SECONDS = 5.0
 class SavedFiles:
     """Its construction makes the copies.
 
-    step: after which training resumes. A copy that a killed process has left for this step is still the right one
+    step: the step after which training resumes. A copy that a killed process has left for this step is still valid
     """
 
     def __init__(self, files: Iterable[NativeFile], step: int, say: Callable[[str], None]) -> None:
@@ -35,7 +35,7 @@ class SavedFiles:
                 say(f"a new process may overwrite {file.path}, which cannot be copied first: {problem}")
 
     def put_back(self) -> None:
-        """All new processes have run the prelude. The one that gets to rename a copy puts it back."""
+        """All new processes have run the prelude. The process that succeeds in renaming a copy puts it back."""
         copies, self._copies = self._copies, {}
         for file, copy in copies.items():
             taken = _own_name(copy)
@@ -59,7 +59,7 @@ def _holds_results(file: NativeFile) -> bool:
 
 
 def _save(file: NativeFile, copy: str) -> None:
-    """The first copy wins: another process changes the file only after one exists."""
+    """The first copy wins: another process changes the file only after a copy exists."""
     draft = _own_name(copy)
     try:
         _copy(file.kind, file.path, draft)

@@ -59,7 +59,7 @@ class Attempt:
 
 
 class Session:
-    """spare: if this process is to do the script's imports before it becomes a worker"""
+    """spare: given if this process is to do the script's imports before it becomes a worker"""
 
     def __init__(self, spare: Spare | None) -> None:
         self._pid = os.getpid()
@@ -68,9 +68,9 @@ class Session:
         self._adapters = Adapters()
         self._backward_passes = 0
         self._unadapted = unadapted.NO_ADAPTER
-        self._result: dict[str, Any] | None = None  # of the training that an adapter has taken over
-        self._has_begun = False  # such a training
-        self._is_running = False  # the script, in a process that is a worker
+        self._result: dict[str, Any] | None = None  # the result of the training that an adapter has taken over
+        self._has_begun = False  # such a training has begun
+        self._is_running = False  # the script is running, and this process is a worker
 
     def run(self, program: Program) -> None:
         """Returns, or raises what the script has raised, once the job has no further use for this process."""
@@ -89,7 +89,7 @@ class Session:
         self._ended(None)
 
     def _begin(self) -> None:
-        """Returns when the script may start, or go on from its imports."""
+        """Returns when the script may start, or continue after its imports."""
         if threading.current_thread() is not threading.main_thread():
             retire("a thread has needed its rank during the script's imports")
         self._worker = ScriptWorker()
@@ -123,7 +123,7 @@ class Session:
             return
         effects = self._start.effects
         own = own_errors.explanation(error)
-        if own and worker.stands_in:
+        if own and worker.is_in_fake_group:
             self._start.give_up(own)
         FALLBACK.if_own(error)
         if not (self._has_begun or worker.as_whole or (error and worker.has_lost_peer(error))):
@@ -134,10 +134,10 @@ class Session:
         if error and not worker.as_whole and not worker.has_lost_peer(error) and effects.may_have_caused_failure():
             cause = f"without that it raised {own_errors.summary(error)}"
             worker.say(f"new processes repeat what the script does to files, because {cause}", anywhere=True)
-            if not worker.stands_in:
+            if not worker.is_in_fake_group:
                 worker.retire("the script needs its effects")
         effects.end()
-        if worker.stands_in:
+        if worker.is_in_fake_group:
             self._start.give_up(f"the script failed in a new process with {error!r:.200}" if error else "the script ended before training")
         if error:
             worker.fail(error)
@@ -194,7 +194,7 @@ class Session:
 
     def is_ahead(self) -> bool:
         """Whether this is a spare in its prelude."""
-        return self._worker.stands_in and self._start.way is Way.AHEAD
+        return self._worker.is_in_fake_group and self._start.way is Way.AHEAD
 
     def will_be_restored(self) -> bool:
         """Whether training is past step 0, or will be by the time this process trains."""
@@ -207,9 +207,9 @@ class Session:
     def attempts(
         self, sharded: bool, backend: str | None, cpu: bool, inputs: Mapping[str, Any], reenter: bool, folder: Any = None, train: Any = None
     ) -> Iterator[Attempt]:
-        """One for each group, until training has ended in one.
+        """Yields an attempt for each group, until training has ended.
 
-        folder: of the training's output
+        folder: the training's output folder
         train: the argument of `muster.elastic`"""
         worker, start = self._worker, self._start
         if not self.is_active():
@@ -247,7 +247,7 @@ class Session:
             start.meet()
 
     def _check_training(self, output: OutputFolder) -> None:
-        """A training must not get the state of another."""
+        """A training must not get the state of another training."""
         form = self._worker.form
         if form["startStep"] and form["localRank"] == 0:
             choice = Choice(self._worker.agent, form["generation"], self._worker.retire)
@@ -306,11 +306,11 @@ class Session:
     def restart_as_whole(self, reason: str, is_decided: bool = False) -> None:
         """No adapter takes over in this process.
 
-        is_decided: by an earlier process, which has given up the committed steps or saved them as files"""
+        is_decided: an earlier process has decided this, and has rolled back the committed steps or saved them as files"""
         worker = self._worker
         if worker.as_whole or self._result or os.getpid() != self._pid:
             return
-        if worker.stands_in:
+        if worker.is_in_fake_group:
             self._start.give_up(reason)
         committed = worker.agent.page.step()
         if committed and not is_decided:
@@ -353,7 +353,7 @@ class Session:
             self.restart_as_whole(self._adapters.objection or self._unadapted)
 
     def _explain_restart(self) -> None:
-        """For a script that has not shown in time that it has no adapter; any thread."""
+        """Prints the reason for a script that has not shown in time that it has no adapter. Any thread may call it."""
         undecided = self._worker.stage is Stage.SCRIPT and not (self._has_begun or self._worker.as_whole)
         if undecided and (self._backward_passes or (not self._adapters.installed and self._start.has_communicated())):
             self._worker.say(_restarts(self._adapters.objection or self._unadapted))

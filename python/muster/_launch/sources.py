@@ -22,14 +22,14 @@ from .paths import is_scratch
 PACKED_BYTES_MAX = 400_000  # for other hosts
 SETTINGS = (".json", ".yaml", ".yml", ".toml", ".ini", ".cfg", ".conf", ".gin", ".env")
 SETTINGS_MAX, SETTINGS_BYTES_MAX = 64, 256 << 10
-READS_MAX = 8  # of one file; a script that reads it more often waits for it to change
+READS_MAX = 8  # reads of one file; a script that reads it more often waits for it to change
 
 
 class Sources:
     """Acts on imports from its construction until `end`.
 
     repeats: the ranks have run the script before, and this process takes their sources
-    packed: those from another process, which may be on another host
+    packed: the sources from another process, which may be on another host
     """
 
     def __init__(self, host: HostNotes, repeats: bool, packed: bytes, say: Callable[[str], None]) -> None:
@@ -82,7 +82,7 @@ class Sources:
         self._say(f"{path} has changed since the run began, and new processes take it as it was; muster reload applies the change")
 
     def packed(self) -> bytes:
-        """Empty if they are too large."""
+        """Returns the compressed sources, or no bytes if they are too large."""
         packed = zlib.compress(pickle.dumps(self._read), 1)
         return packed if len(packed) <= PACKED_BYTES_MAX else b""
 

@@ -32,7 +32,7 @@ from .collectives import Recorder, Replayer
 from .effects import Effects
 from .footprint import NO_FOOTPRINT, Footprint
 from .native_writes import NativeWrites
-from .prelude import Prelude, can_stand_in
+from .prelude import Prelude, register_fake_backend
 from .record import Outcome, Place, Record, Tie
 from .roll_call import RollCall
 from .spare import GpuGuard, OutsideGuard, Silence
@@ -40,7 +40,7 @@ from .worker import DOUBT_SECONDS, ScriptWorker
 
 START_VARIABLE = "MUSTER_START_SECONDS"  # after which the master kills a process that is not ready
 LOOK_SECONDS = 0.25
-SHARED_BYTES_MAX = 700_000  # of a record for other nodes; in Base64 it has to fit into a message to the agent
+SHARED_BYTES_MAX = 700_000  # the size limit of a record for other nodes; in Base64 it has to fit into a message to the agent
 
 
 class Way(enum.Enum):
@@ -55,13 +55,13 @@ class Start:
     """Its construction returns when the script may start. Any method may retire the process.
 
     adapted, on_backward: as for `Prelude`
-    successor: if the script has done its imports already
+    successor: given if the script has done its imports already
     """
 
     way: Way
     prelude: Prelude
-    record: Record  # from the start if the process stands in, otherwise from the end of the prelude
-    roll: RollCall  # of the newest group
+    record: Record  # set from the start if the prelude runs in a fake group, otherwise from the end of the prelude
+    roll: RollCall  # the roll call of the newest group
     _outcome: Outcome
 
     def __init__(self, worker: ScriptWorker, adapted: Collection[str], on_backward: Callable[[], None], successor: Successor | None) -> None:
@@ -94,9 +94,9 @@ class Start:
             self._blocked = BlockedWatch(self.record.seconds, self.give_up)
 
     def _begin_ahead(self, record: Record) -> dict[str, Any]:
-        """Returns the form of the stand-in group."""
+        """Returns the form of the fake group."""
         self.way, self.record = Way.AHEAD, record
-        self._worker.stand_in()
+        self._worker.enter_fake_group()
         self._late = threading.Timer(float(os.environ.get(START_VARIABLE, "0")) / 2, self._worker.announce)
         self._late.daemon = True
         self._late.start()
@@ -122,7 +122,7 @@ class Start:
             self._worker.open_next()
 
     def _succeeds(self, step: Callable[[], None]) -> bool:
-        """False if the group has ended instead; it has been left then."""
+        """Returns False, after leaving the group, if the group has ended instead."""
         try:
             step()
         except (GroupEnded, RuntimeError) as error:
@@ -145,12 +145,12 @@ class Start:
         if roll.newcomers == worker.form["worldSize"]:
             self.way = Way.TOGETHER
             worker.run_script()
-        elif roll.as_whole:  # the others retire
+        elif roll.as_whole:  # the other members retire
             worker.is_over(None)
             raise GroupEnded()
         else:
             self.way, self.record = Way.ALONE, roll.take()
-            worker.stand_in()
+            worker.enter_fake_group()
 
     # ---- while the prelude runs
 
@@ -161,17 +161,17 @@ class Start:
         return plain(path, *arguments, **named)
 
     def init_process_group(self) -> None:
-        """For the script's own code, also after the prelude."""
+        """Makes the default group for the script's own code, also after the prelude."""
         place = self.prelude.place
-        if self._worker.stands_in:
-            can_stand_in()
+        if self._worker.is_in_fake_group:
+            register_fake_backend()
             with self._worker.own_calls(), rank_prefix.once():
                 dist.init_process_group("fake", store=dist.HashStore(), rank=place.rank, world_size=place.size)
         else:
             self.uncounted(self._worker.connect)
 
     def uncounted(self, call: Callable[[], Any]) -> None:
-        """Calls what makes or destroys the default group."""
+        """Calls a function that makes or destroys the default group."""
         if self.way is Way.TOGETHER and self.prelude.patches.active:
             self._recorder.uncounted(call)
         else:
@@ -187,7 +187,7 @@ class Start:
                 self.roll.barrier_of_newcomers()
 
     def give_up(self, reason: str) -> NoReturn:
-        """The prelude cannot be run in a stand-in group."""
+        """The prelude cannot be run in a fake group."""
         self._host.withdraw(self.record)
         if self.way is Way.AHEAD:
             self._worker.say(f"spares cannot load ahead, so a recovery waits for a new process, because {reason}", anywhere=True)
@@ -195,10 +195,10 @@ class Start:
             self._worker.say(f"all ranks run the script again, and continue from the last step, because {reason}", anywhere=True)
             with contextlib.suppress(RuntimeError):
                 self.roll.report(reason)
-                self._worker.is_over(DOUBT_SECONDS)  # the others have to read it before this process ends their group
+                self._worker.is_over(DOUBT_SECONDS)  # the other members have to read the report before this process ends their group
         self._worker.retire(reason)
 
-    # ---- its end
+    # ---- the end of the prelude
 
     def end(self, inputs: Mapping[str, Any], sharded: bool, reenter: bool) -> None:
         """Returns when this process is a member of a group whose members have all run the prelude."""
@@ -229,7 +229,7 @@ class Start:
         ties = dict(self._recorder.ties())
         if not reenter:
             ties[Tie.GROUP] = "its objects belong to one process group"
-        elif not can_stand_in():
+        elif not register_fake_backend():
             ties[Tie.GROUP] = f'PyTorch {torch.__version__} lacks the backend "fake"'
         assert self.effects.writes
         footprint = self.effects.footprint()
@@ -280,7 +280,7 @@ class Start:
         if objection:
             worker.retire(objection)
         self.roll = roll = worker.roll_call()
-        is_spare = self.way is Way.AHEAD and not self._has_trained  # its record may be old, so those of the ranks come first
+        is_spare = self.way is Way.AHEAD and not self._has_trained  # its record may be old, so the ranks' records come first
         if is_spare:
             roll.answer(False, None)
         if not roll.accepts(self.record):

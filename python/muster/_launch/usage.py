@@ -87,7 +87,7 @@ def _framework(packages: set[str], modules: set[str], names: set[str]) -> str | 
     has_trainer = any(name.endswith("Trainer") for name in names)
     has_arguments = any(name.endswith("TrainingArguments") for name in names)
     fits = bool(names & {"Trainer", "LightningCLI"})
-    # A script for Megatron-LM may take its model from Bridge, and one for Bridge may take settings from Megatron-LM.
+    # A script for Megatron-LM may take its model from Bridge, and a script for Bridge may take settings from Megatron-LM.
     has_bridge = _imports(modules, MEGATRON_BRIDGE)
     has_megatron_loop = any(_imports(modules, f"{MEGATRON}.{each}") for each in ("pretrain", "training.pretrain"))
     shown = {

@@ -49,7 +49,7 @@ class Stage(enum.Enum):
     """What the main thread is doing."""
 
     WAITING = enum.auto()  # for a group, or for its members
-    STANDING_IN = enum.auto()  # it runs the prelude in a stand-in group
+    STANDING_IN = enum.auto()  # it runs the prelude in a fake group
     SCRIPT = enum.auto()  # it runs code that cannot be entered again, in a true group
     TRAINING = enum.auto()
     STOPPING = enum.auto()  # the job ends, and the script ends in its own way
@@ -57,7 +57,7 @@ class Stage(enum.Enum):
 
 
 class ScriptWorker(Worker):
-    """Its methods are called by the main thread, unless they say otherwise."""
+    """The main thread calls the methods, unless their docstrings name another thread."""
 
     def __init__(self) -> None:
         self.stage = Stage.WAITING
@@ -67,7 +67,7 @@ class ScriptWorker(Worker):
         self._announced = False
         self._options: dict[str, Any] = {}
         self._calling = False
-        self._missed_stores = 0  # of consecutive groups
+        self._missed_stores = 0  # consecutive groups whose store could not be reached
         self.before_retiring = lambda: None
         self.obstacle = ""  # why the script does not recover in place
         self.host = HostNotes(Path(os.environ["MUSTER_SOCKET"]))
@@ -88,7 +88,7 @@ class ScriptWorker(Worker):
             time.sleep(PROGRESS_SECONDS)
 
     def announce(self) -> None:
-        """Ready for a rank; any thread. Without a unit the master keeps what it knows about the state."""
+        """Reports that this worker is ready for a rank; any thread. Without a unit the master keeps what it knows about the state."""
         with self._stages:
             if not self._announced:
                 self._announced = True
@@ -103,25 +103,25 @@ class ScriptWorker(Worker):
             self._announce()
 
     def warm_up(self) -> None:
-        """In a spare, before `prepare`."""
+        """Called in a spare, before `prepare`."""
         if not torch.cuda.is_available():  # a backward pass would start a thread on each GPU
             warmup.update()
 
     def idle(self) -> None:
-        """In a spare, after `prepare`."""
+        """Called in a spare, after `prepare`."""
         self._heap.prepare(self.agent.is_wanted)
 
     def say(self, line: str, anywhere: bool = False) -> None:
         """Shows a line once; any thread.
 
-        anywhere: only this host knows of it"""
+        anywhere: show the line on any host, since only this host knows of it"""
         if (anywhere or self.form["hostOf"][self.form["rank"]] == 0) and self.host.is_news(line):
             self.agent.link.send("tuned", text=line)
 
     def restart_as_whole(self, stop: Callable[[bool], None]) -> None:
-        """Leaves signals to the script. Its own handlers wait for the agent's word, or an early end could pass for a success.
+        """Leaves signals to the script. The script's handlers wait for the agent's command, or an early end could pass for a success.
 
-        stop: called on a thread of its own when the job ends, with whether all ranks are told to halt"""
+        stop: called on a thread of its own when the job ends, with whether all ranks have the command to halt"""
         self.signals.restore()
         self.signals.take(only_own=True)
         self._stop = stop
@@ -129,7 +129,7 @@ class ScriptWorker(Worker):
 
     @property
     def as_whole(self) -> bool:
-        """Since `restart_as_whole`."""
+        """Whether `restart_as_whole` has been called."""
         return self._stop is not None
 
     def _stops(self, halts: bool) -> None:
@@ -139,8 +139,8 @@ class ScriptWorker(Worker):
                 threading.Thread(target=self._stop, args=(halts,), daemon=True, name="muster-stop").start()
 
     def _interrupted(self) -> None:
-        """On the thread of the orders. Outside of training Muster has nothing to save, so the script gets its signal at once. A
-        prelude whose state is yet to be restored does not: the script might save an untrained model."""
+        """Runs on the thread that receives the agent's commands. Outside of training Muster has nothing to save, so the script gets
+        its signal at once. A prelude whose state is yet to be restored does not: the script might save an untrained model."""
         with self._stages:
             if self.stage is not Stage.SCRIPT or self.as_whole or not self.own_end.is_wanted():
                 return
@@ -166,7 +166,7 @@ class ScriptWorker(Worker):
                 self.stage = Stage.STOPPING
 
     def exit_if_stopping(self) -> None:
-        """Before training: the script's handler has let its prelude continue."""
+        """Exits before training if the script's signal handler has let the prelude continue."""
         if self.stage is Stage.STOPPING:
             sys.exit(128 + self.own_end.signal)
 
@@ -215,7 +215,7 @@ class ScriptWorker(Worker):
         return True
 
     def roll_call(self) -> RollCall:
-        """In the newest group."""
+        """Returns the roll call of the newest group."""
         if self.is_over():
             raise GroupEnded()
         try:
@@ -243,7 +243,7 @@ class ScriptWorker(Worker):
         return bool(self.agent.wait_for_end(self.form["generation"], seconds))
 
     def has_lost_peer(self, error: BaseException) -> bool:
-        """Whether the error says so."""
+        """Whether the error reports a lost peer."""
         return _is_lost_peer(error)
 
     def has_ended_by(self, error: BaseException) -> bool:
@@ -251,7 +251,7 @@ class ScriptWorker(Worker):
         return _is_lost_peer(error) or self.is_over(SIGN_SECONDS)
 
     def tell(self, kind: str, **fields: Any) -> None:
-        """A message about the newest group."""
+        """Sends a message about the newest group."""
         self.agent.link.send(kind, generation=self.form["generation"], **fields)
 
     def abandon(self) -> None:
@@ -262,7 +262,7 @@ class ScriptWorker(Worker):
         self._tell_left(self.form["generation"], self._run.held if self._run else -1)
 
     def use(self, backend: str | None, **options: Any) -> None:
-        """The backend and the options of `init_process_group` from now on."""
+        """Sets the backend and the options of later calls of `init_process_group`."""
         self._backend, self._options = backend, options
 
     @property
@@ -286,7 +286,7 @@ class ScriptWorker(Worker):
 
     @contextlib.contextmanager
     def own_calls(self) -> Iterator[None]:
-        """Within it `init_process_group` and `destroy_process_group` are PyTorch's."""
+        """In this context, `init_process_group` and `destroy_process_group` are PyTorch's."""
         former, self._calling = self._calling, True
         try:
             yield
@@ -301,11 +301,11 @@ class ScriptWorker(Worker):
     # ---- stages
 
     @property
-    def stands_in(self) -> bool:
-        """Whether the prelude is running in a stand-in group."""
+    def is_in_fake_group(self) -> bool:
+        """Whether the prelude is running in a fake group."""
         return self.stage is Stage.STANDING_IN
 
-    def stand_in(self) -> None:
+    def enter_fake_group(self) -> None:
         """From now on the prelude outlives the end of a group."""
         with self._stages:
             if self._group and self.is_over():
@@ -313,7 +313,7 @@ class ScriptWorker(Worker):
             self.stage = Stage.STANDING_IN
 
     def wait(self) -> None:
-        """The prelude in a stand-in group has ended."""
+        """The prelude in a fake group has ended."""
         with self._stages:
             self.stage = Stage.WAITING
 
@@ -336,7 +336,7 @@ class ScriptWorker(Worker):
         return run
 
     def _complete_form(self, roll: RollCall) -> None:
-        """The master and the agent may have made it before they knew the kind of state."""
+        """The master and the agent may have made the form before they knew the kind of state."""
         form = self.form
         if self._sharded:
             every = form["saveEvery"] or roll.save_every()
@@ -352,7 +352,7 @@ class ScriptWorker(Worker):
             self.host.trains(not self.is_over())
 
     def reset_generators(self, run: Run) -> None:
-        """To their state at the first entry."""
+        """Resets the random number generators to their state at the first entry."""
         self._reset_generators(run)
 
     def end_training(self, run: Run) -> dict[str, Any]:
@@ -368,7 +368,7 @@ class ScriptWorker(Worker):
         return result
 
     def survives(self, error: BaseException, run: Run) -> bool:
-        """Whether training goes on in the next group."""
+        """Whether training continues in the next group."""
         survives = False
         try:
             survives = isinstance(error, (GroupEnded, Exception)) and self._survives(error, run)
@@ -377,7 +377,7 @@ class ScriptWorker(Worker):
         return survives
 
     def leave(self, run: Run, retiring: str | None) -> None:
-        """After training was interrupted.
+        """Leaves the group after training was interrupted.
 
         retiring: why this process cannot enter another group"""
         self.host.trains(False)
@@ -390,7 +390,7 @@ class ScriptWorker(Worker):
         self._tell_left(run.generation, run.held, run.asked)
 
     def finish(self, result: dict[str, Any] | None) -> None:
-        """The script has ended. The master takes the word of rank 0 for the whole job, so all ranks meet first."""
+        """The script has ended. The master takes the report of rank 0 for the whole job's, so all ranks meet first."""
         self._patient.set()
         watched = bool(result and self._calls and self._calls.active)  # a rank that still trains would take an error for a lost peer
         result = result or {"generation": self.form["generation"], "step": self.agent.page.step(), "parametersDigest": "", "report": []}
@@ -420,7 +420,7 @@ class ScriptWorker(Worker):
             self.is_over(None)
 
     def _thread_failed_after_end(self, reason: str) -> None:
-        """It may be the one that hears the end of the group."""
+        """The failed thread may be the one that receives the end of the group."""
         self._say_failed_after_end(reason)
         self.agent.stop(reason)
 
@@ -446,7 +446,7 @@ class ScriptWorker(Worker):
             self.retire("its group has ended")
 
     def cannot_restore(self, problem: str) -> NoReturn:
-        """While the script runs. The next group starts from an older state."""
+        """Called while the script runs. The next group starts from an older state."""
         self.tell("restoreFailed", problem=f"{UNREADABLE} {problem}")
         self.await_retirement()
 
@@ -464,7 +464,7 @@ class ScriptWorker(Worker):
     # ---- the end of a group, and of the process
 
     def _ended(self, generation: int) -> None:
-        """On the thread of the orders."""
+        """Runs on the thread that receives the agent's commands."""
         with self._stages:
             self.host.trains(False)
             group = self._group
@@ -481,13 +481,13 @@ class ScriptWorker(Worker):
                 super()._ended(generation)
 
     def _cut(self, group: ProcessGroup) -> None:
-        """On a thread of its own."""
+        """Runs on a thread of its own."""
         if self.stage is Stage.TRAINING:
             super()._cut(group)
         elif self.stage is not Stage.SCRIPT:
             time.sleep(SIGN_SECONDS)  # a roll call ends by itself, and PyTorch prints a stack for a call that is cut
-            if self.stands_in and not group.was_left():
-                group.cut()  # once, since the prelude goes on
+            if self.is_in_fake_group and not group.was_left():
+                group.cut()  # once, since the prelude continues
             else:
                 group.keep_cut()
         elif not self.is_over(DOUBT_SECONDS):
@@ -504,7 +504,7 @@ class ScriptWorker(Worker):
         retire(reason)
 
     def _exit_stopped(self) -> NoReturn:
-        """A spare, or the job was stopped before its end. Loggers of a rank still get to close."""
+        """Ends a spare, or a rank whose job was stopped before its end. Loggers of a rank still get to close."""
         if self._run:
             self.stage = Stage.STOPPING
             self.own_end.after_leaving(self._run)

@@ -1,6 +1,6 @@
 """Runs a front end such as `trl sft` until it calls a launcher, and prints that call instead, for the Java class FrontEndLine.
 
-The arguments are the front end's name and its own. This file runs by its path, in the front end's Python. The answer is one line
+The arguments are the front end's name and its arguments. This file runs by its path, in the front end's Python. The answer is one line
 of JSON, with `refusal`, or with `launcher`, its `words`, and the variables that the front end has set in `environment`.
 """
 
@@ -58,7 +58,7 @@ class Reader:
         self._answer(refusal=f"{name} {arguments[0]} ended without calling a launcher, so Muster started nothing; its output is above")
 
     def intercept_torchrun(self, module: ModuleType) -> None:
-        """TRL and Fabric call it as a function. torchtune parses its flags itself, and then replaces the names of recipes with paths."""
+        """TRL and Fabric call torchrun as a function. torchtune parses the flags itself, and then replaces recipe names with paths."""
 
         def run(parsed: Any) -> NoReturn:
             arguments = parsed.training_script_args
@@ -69,7 +69,7 @@ class Reader:
         vars(module)["main"] = lambda args=None: self._launches(TORCHRUN, sys.argv[1:] if args is None else args)
 
     def intercept_accelerate(self, module: ModuleType) -> None:
-        """TRL parses a line for it. Some releases then replace the script's arguments."""
+        """TRL parses a command line for `accelerate launch`. Some releases then replace the script's arguments."""
         make_parser = module.launch_command_parser
         up_to_script: list[str] = []
 

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 _CONNECTORS = "trainer.connectors"
 _RESULT = f"{_CONNECTORS}.logger_connector.result"
 
-# Without one of these, a script for the Trainer is restarted as a whole.
+# Without one of these names, a script for the Trainer is restarted as a whole.
 TRAINER: Names = {
     "callbacks:ModelCheckpoint": ("_link_checkpoint",),
     "core.module:LightningModule": ("_current_fx_name", "_device", "_on_before_batch_transfer", "_param_requires_grad_state"),
@@ -72,7 +72,7 @@ TRAINER: Names = {
     "utilities.combined_loader:CombinedLoader": ("_iterator", "_mode", "_spec"),
 }
 
-# Without one of these, a loop on Fabric is restarted as a whole.
+# Without one of these names, a loop on Fabric is restarted as a whole.
 FABRIC: Names = {
     "fabric:Fabric": ("_callbacks",),
     "loggers:TensorBoardLogger": ("_version",),
@@ -83,7 +83,7 @@ FABRIC: Names = {
     "wrappers:_FabricOptimizer": ("optimizer",),
 }
 
-# The next four serve scripts that are restarted as a whole. Each costs only its own feature.
+# The next tables serve scripts that are restarted as a whole. A missing name costs only its table's feature.
 
 # To resume with the next batch of the epoch.
 POSITION: Names = {
@@ -93,7 +93,7 @@ POSITION: Names = {
     "loops:_TrainingEpochLoop": ("batch_progress", "on_run_start(data_fetcher)", "trainer"),
 }
 
-# To resume from memory under the DeepSpeed and FSDP strategies, beside TRAINER.
+# To resume from memory under the DeepSpeed and FSDP strategies, in addition to TRAINER.
 SNAPSHOTS: Names = {
     "trainer.connectors.checkpoint_connector:_CheckpointConnector": ("_loaded_checkpoint", "_select_ckpt_path", "dump_checkpoint", "resume_start"),
 }
@@ -106,7 +106,7 @@ SAVE_AT_STOP: Names = {
     ),
 }
 
-# To tell a torn checkpoint, which is a folder or a file. The names are the same in Fabric.
+# To recognize a torn checkpoint, which is a folder or a file. The names are the same in Fabric.
 CHECKPOINT_LAYOUT: Names = {
     "strategies:FSDPStrategy": ("_state_dict_type",),
     "strategies:ModelParallelStrategy": ("_save_distributed_checkpoint",),
@@ -115,7 +115,7 @@ CHECKPOINT_LAYOUT: Names = {
 # To count the steps of a loop on Fabric.
 FABRIC_STEPS: Names = {"wrappers:_FabricOptimizer": ("optimizer", "step")}
 
-# Not probed: they are used where they exist, and no result depends on them elsewhere. Lightning 2.5.0 lacks the last two.
+# Not probed: these names are used where they exist, and no result depends on them elsewhere. Lightning 2.5.0 lacks the last two.
 OPTIONAL: Names = {
     "callbacks:ModelCheckpoint": ("_last_time_checked",),
     "core.module:LightningModule": ("_hparams", "_hparams_initial"),
@@ -125,10 +125,10 @@ OPTIONAL: Names = {
 
 
 def entries(package: str, names: Names) -> list[str]:
-    """In the form that `missing` takes."""
+    """Returns the names in the form that `missing` takes."""
     return [f"{package}.{owner}{'.' if ':' in owner else ':'}{name}" for owner, members in names.items() for name in members]
 
 
 def missing_in(package: str, names: Names) -> str | None:
-    """Returns a sentence that names the first one that the package lacks."""
+    """Returns a sentence with the first name that the package lacks."""
     return missing(package, entries(package, names))

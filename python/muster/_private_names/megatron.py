@@ -53,7 +53,7 @@ BRIDGE = (
     *CORE,
 )
 
-# For `--background-saves`. Later releases write through PyTorch's writer, and earlier ones through their own.
+# For `--background-saves`. Later releases write through PyTorch's writer, and earlier releases through Megatron's own.
 STOCK_WRITER = f"{CHECKPOINTING}.strategies.torch:_get_filesystem_writer"
 OWN_WRITER = f"{CHECKPOINTING}.strategies.filesystem_async:FileSystemWriterAsync.prepare_write_data(plan, planner)"
 BACKGROUND_SAVES = (

@@ -1,4 +1,4 @@
-"""Private names of further libraries. The code that uses one looks whether it is there."""
+"""Private names of further libraries. The code that uses a name first checks that it exists."""
 
 IF_PRESENT = (
     "numpy.random:RandomState._bit_generator",  # without it, the generator's state is read in each step
@@ -12,7 +12,7 @@ OF_COLOSSAL = ("colossalai.zero.low_level:LowLevelZeroOptimizer._force_wait_all_
 # Keys in a row of Weights & Biases.
 OF_WANDB = ("_step", "_timestamp")
 
-# What a forked rank draws or reads anew, since its parent has done so at an import.
+# What a forked rank draws or reads again, since its parent has done so at an import.
 OF_PRELOAD = (
     "numpy.random.mtrand:_rand",
     "lightning.fabric.utilities.rank_zero:_get_rank",

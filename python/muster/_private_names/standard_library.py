@@ -1,5 +1,5 @@
 """The private names of CPython that Muster relies on. Python has no public way to run a script as it does itself, or to look at a
-thread from outside. They are not probed at the start: a test probes them on each Python that runs the tests."""
+thread from outside. The names are not probed at the start: a test probes them on each Python that runs the tests."""
 
 NAMES = (
     "sys:_getframe",

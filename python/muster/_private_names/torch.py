@@ -1,4 +1,4 @@
-"""The private names of PyTorch, by what Muster needs them for. Those of its NCCL backend are in `nccl.py`.
+"""The private names of PyTorch, by what Muster needs them for. The names of its NCCL backend are in `nccl.py`.
 
 Code that uses a name first asks its feature, so that a PyTorch without it costs that feature and nothing else. Snapshots and
 checkpoints need none.
@@ -14,7 +14,7 @@ import torch
 
 from . import missing, nccl
 
-# The oldest tested release that has the names in `newer`. Where an older one lacks them, the code that uses them says so itself.
+# The oldest tested release that has the names in `newer`. Where an older release lacks them, the code that uses them reports that.
 NEWER_FROM = (2, 14)
 
 C10D = "torch.distributed.distributed_c10d"
@@ -35,7 +35,7 @@ FLAT_PARAMETERS = (
 
 
 class Feature:
-    """Its names are probed once, when it is first asked. No module is imported for that.
+    """A feature of Muster that needs private names. The names are probed once, at the first use, without importing a module.
 
     loss: what the user has to do without, a phrase that precedes "because"
     newer: names that old releases lack
@@ -60,7 +60,7 @@ class Feature:
         return self.obstacle is None
 
     def notice(self) -> str:
-        """The line for the user, unless it works."""
+        """The line for the user if the feature does not work."""
         return f"{self.loss}, because {self.obstacle}"
 
 
@@ -180,7 +180,7 @@ BACKGROUND_SAVES = Feature(
     newer=(*TORN_CHECKPOINTS.newer, "torch.distributed.checkpoint.filesystem:_StorageInfo"),
 )
 
-# The features that a managed worker reports at its start. The others are reported by the code that would use them.
+# The features that a managed worker reports at its start. Other features are reported by the code that would use them.
 OF_WORKERS = (
     RECOVERY,
     GRADIENT_CHECK,
@@ -201,13 +201,13 @@ IF_PRESENT = (
     *("torch.nn:Module._forward_hooks", "torch.nn:Module._forward_pre_hooks"),  # a hook that training adds is named
     "torch.nn:Module._metadata",  # of its state dict; tells an export which prefixes are DDP's
     "torch.distributed.fsdp:FullyShardedDataParallel._inter_node_pg",  # lets the replicas of HSDP share the work of a snapshot
-    "torch.testing._internal.distributed.fake_pg",  # `can_stand_in` reports its absence
+    "torch.testing._internal.distributed.fake_pg",  # `register_fake_backend` reports its absence
 )
 
 # Attributes that a script sets for PyTorch to read, so that no probe finds them.
 OF_SCRIPTS = ("torch.nn:Module._ddp_params_and_buffers_to_ignore",)
 
-# For a loop in `muster.resumable`: the hooks that count its steps, and what tells state that a snapshot would miss.
+# For a loop in `muster.resumable`: the hooks that count its steps, and the names that reveal state which a snapshot would miss.
 OWN_LOOPS = (
     "torch.optim.optimizer:register_optimizer_step_post_hook",
     "torch.amp:GradScaler",
