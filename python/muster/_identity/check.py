@@ -27,8 +27,8 @@ from .built import Built, is_started_by_shell
 from .rule import Record
 
 COMPARED = "job compared"  # the subject of a note that ends with the `muster run` of this host
-WITNESSES = 8  # at each end of the ranks, so on several nodes. The others read no file, however many they are
-OWN_NOTES_MAX = 16  # that are looked up for one comparison
+WITNESSES = 8  # ranks that read the job's files, at each end of the rank order and so on several nodes
+OWN_NOTES_MAX = 16  # the most notes that one comparison looks up in vain
 PURPOSE = "compare the job with the one that the run began"
 
 
@@ -79,11 +79,11 @@ def about(models: Iterable[torch.nn.Module], data: Iterable[Any], output: Any) -
 
 
 def check(step: int, is_loaded: bool = True, is_next: bool = False) -> None:
-    """All ranks, before they load a state. Ends the run if the job has changed, and does nothing once a rank has trained.
+    """Called by all ranks, before they load a state. Ends the run if the job has changed, and does nothing once a rank has trained.
 
-    step: of the saved state; 0 if there is none
+    step: the step of the saved state; 0 if there is none
     is_loaded: false if the state comes from ranks that are running
-    is_next: the state is that of an earlier training of the script, which has built other objects"""
+    is_next: the state belongs to an earlier training of the script, which has built other objects"""
     global _described, _job
     training, _described, reads = _described, Training(), muster_reads.current()
     if reads is None:
@@ -152,7 +152,7 @@ class _Job:
 
     @rank.tolerated(PURPOSE)
     def _decide(self, step: int, record: Record | None, sights: list[Sight], is_next: bool) -> str:
-        """On rank 0. Returns the changes for which the run is refused."""
+        """Called on rank 0. Returns the changes for which the run is refused."""
         global _unfinished
         first, found, has_flag = sights[0], [each.found for each in sights], any(each.has_flag for each in sights)
         built, own = rule.agreed([each.built for each in sights]), {name for each in sights for name in each.own}
@@ -204,7 +204,7 @@ class _Job:
             self._record_note.write(muster_inputs.seal(signing.key(), record))
 
     def _noted_as_own(self, names: list[str]) -> set[str]:
-        """Stops at the first few that are not, which are enough to refuse."""
+        """Returns the files that the run has noted as its own. Stops after a few other files, which are enough to refuse."""
         own: set[str] = set()
         for count, name in enumerate(names):
             if count - len(own) < OWN_NOTES_MAX and self._note("own", name).read():
@@ -213,7 +213,7 @@ class _Job:
 
     @rank.tolerated("note that the script writes one of its input files")
     def _writes(self, path: str) -> None:
-        """Any rank and thread, before the write. A data loader's worker has no connection to the agent."""
+        """Called by any rank and thread, before the write. A data loader's worker has no connection to the agent."""
         reads = self._reads
         if (path in self._recorded or path in reads.files or path in reads.folders) and not self._inputs.is_incidental(path):
             reads.written.add(path)

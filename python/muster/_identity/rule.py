@@ -1,4 +1,4 @@
-"""Whether the job that is about to get a run's saved state is the one that has saved it. Pure."""
+"""Whether the job that is about to get a run's saved state is the job that has saved that state. Pure."""
 
 from __future__ import annotations
 
@@ -20,15 +20,15 @@ class Record(NamedTuple):
     """What the job was when its training began, or when the user last accepted a change. Fields are only added.
 
     files: digests by name
-    built: by its name in plain words, something that the script builds before it trains: a digest of the conditions under which two
-        starts build the same, and the digests of its parts. It lacks what is left to chance
+    built: for each object that the script builds before it trains, by its name in plain words: a digest of the conditions under
+        which two starts build the same object, and the digests of its parts. Random objects are left out
     program: digest of the code, and of the environment variables that the code names
     time_ns: when the record was taken
     revision: the number of the newest reload
     had_flag: the newest start that has continued had `--accept-changes`
     refused: the `mark` of the newest refusal
-    arguments: digest of the script's, and of those environment variables
-    code: digests of its files, by name
+    arguments: digest of the script's arguments, and of those environment variables
+    code: digests of the script's source files, by name
     """
 
     files: Mapping[str, str]
@@ -46,8 +46,8 @@ class Start(NamedTuple):
     """What the ranks find now.
 
     found: by each rank that has looked, the digests of the record's files
-    own: the names of those that the run has written
-    restored: the names in `built` of what the script may have loaded from its own checkpoint
+    own: the names of the files that the run has written
+    restored: the names in `built` of the objects that the script may have loaded from its own checkpoint
     settings: the names of the configuration files among the record's files
     is_users: a user has started the run, and neither a failure nor a scheduler's requeue
     """
@@ -79,8 +79,8 @@ class Verdict(NamedTuple):
 
 
 def judge(record: Record, start: Start) -> Verdict:
-    """The user's own start is the consent to other settings, and a reload to any change. So is the flag, unless it was left in the
-    line: then it covers only what has been refused."""
+    """The user's own start consents to other settings, and a reload consents to any change. So does `--accept-changes`, unless it
+    was left in the command line: then it covers only the changes that have been refused."""
     files = [name for name in muster_inputs.changed(dict(record.files), start.found) if name not in start.own]
     edits = sorted(name for name, digest in (start.code or {}).items() if (record.code or {}).get(name, digest) != digest)
     is_edited = bool(edits) or record.arguments not in ("", start.arguments)
@@ -111,7 +111,7 @@ def _rebuilt(record: Record, start: Start) -> list[str]:
 
 
 def agreed(built: Sequence[Mapping[str, Sequence[Any]]]) -> dict[str, Sequence[Any]]:
-    """What all of these ranks have built alike. The rest is random, or a rank's shard."""
+    """Returns the objects that all of these ranks have built alike. Any other object is random, or a rank's shard."""
     return {name: each for name, each in built[0].items() if all(other.get(name) == each for other in built)}
 
 

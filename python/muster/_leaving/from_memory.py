@@ -1,4 +1,4 @@
-"""The files of a script that resumes from memory. Those of Trainer, Lightning and DeepSpeed are their own checkpoints already."""
+"""The files of a script that resumes from memory. For Trainer, Lightning and DeepSpeed, they are the framework's checkpoint already."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ class _Loop:
         return [each for each in self._ranks if name in each["parameters"]]
 
     def _joined(self, name: str, part_of: Any) -> torch.Tensor:
-        """The whole is a mapped file, so that a large model needs no memory."""
+        """The whole tensor is a mapped file, so that a large model needs no memory."""
         holders = self._holders(name)
         parts = [part_of(each["parameters"][name]) for each in holders]
         if "places" not in holders[0] and any(is_stored(each) and each[3] for each in _states(holders[0])):

@@ -1,4 +1,4 @@
-"""Stands in for the module `pickle` where the script is absent: an object of one of its classes becomes an empty placeholder."""
+"""Replaces the module `pickle` where the script is absent: an object of one of the script's classes becomes an empty placeholder."""
 
 from __future__ import annotations
 

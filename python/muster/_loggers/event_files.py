@@ -31,14 +31,14 @@ def key_of(event: Any) -> Key | None:
 
 
 def is_purge(event: Any) -> bool:
-    """Whether TensorBoard discards what precedes it from its step on, as for `purge_step`."""
+    """Whether TensorBoard discards the earlier events from this event's step on, as for `purge_step`."""
     return bool(event.HasField("session_log") and event.session_log.status == SessionLog.START)
 
 
 class EventFiles:
-    """The records of one folder from a given event on, and the first of each file, where a script logs what precedes its steps.
+    """The records of one folder from a given event on, and the first records of each file, which a script logs before its steps.
 
-    It reads older records only when asked for one, so that a long run costs no more than a short one."""
+    It reads older records only when asked for one, so that a long run costs no more than a short run."""
 
     def __init__(self, folder: str, since: Key | None) -> None:
         self._paths = sorted(Path(folder).glob("*tfevents*"))
@@ -60,7 +60,7 @@ class EventFiles:
                     self._purges.append((event.step, event.wall_time))
 
     def _locate(self, key: Key) -> tuple[int, int]:
-        """The number of the file and the offset of the last record with this key; those of the first record if there is none."""
+        """Returns the file number and the offset of the last record with this key, or of the first record if no record has it."""
         for number, path in reversed(list(enumerate(self._paths))):
             for offset in _offsets_with_time(path, key.wall_time):
                 if _key_at(path, offset) == key:
@@ -71,7 +71,7 @@ class EventFiles:
         return key not in self._places and not any(key.step >= step and key.wall_time <= time for step, time in self._purges)
 
     def replace(self, event: Any) -> bool:
-        """Returns whether the files have an event with this key. One of another size, such as an image, stays as it is."""
+        """Returns whether the files have an event with this key. An event of another size, such as an image, stays as it is."""
         key = key_of(event)
         if key and key not in self._places and key.wall_time <= self._since:
             self._read(key)
@@ -92,7 +92,7 @@ class EventFiles:
 
 
 def _offsets_with_time(path: Path, wall_time: float) -> Iterator[int]:
-    """From the end of the file. Records can only be parsed forwards, but each event begins with its wall time."""
+    """Searches from the end of the file. Records can only be parsed forwards, but each event begins with its wall time."""
     begin = Event(wall_time=wall_time).SerializeToString()
     with contextlib.suppress(OSError, ValueError), open(path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data:
         at = data.rfind(begin, HEADER_BYTES)

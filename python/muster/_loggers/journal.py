@@ -16,8 +16,8 @@ from .._recovery.rank import say
 from . import process
 from .repeats import Repeats, Row, of_last_training
 
-FILE_BYTES_MAX = 8 << 20  # of each of its two files
-NEW_ROWS_MAX = 10_000  # in a row, after which no repetition is expected any more
+FILE_BYTES_MAX = 8 << 20  # the size limit of each of a journal's two files
+NEW_ROWS_MAX = 10_000  # after so many new rows, no repetition is expected any more
 BATCH_ROWS = 1000  # read at first; more than TensorBoard's queue holds
 BEFORE_FIRST_STEP = re.compile(rb"\n(\[0,.*)")
 LOSS_TOLERANCE = 1e-3
@@ -26,7 +26,7 @@ LOSS_TOLERANCE = 1e-3
 class Journal:
     """The journal of one attempt. Any thread may use it.
 
-    earlier: the newest rows of other attempts that this one may repeat, the oldest first; older ones are read when needed
+    earlier: the newest rows of other attempts that this attempt may repeat, the oldest first; older ones are read when needed
     is_new_process: this process has not logged to the run before, so the last rows may be missing there
     """
 
@@ -46,7 +46,7 @@ class Journal:
         self.earlier: list[Row] = []
         self._repeats = Repeats(())
         self._read(BATCH_ROWS)
-        # Each start may repeat what the first has logged before its first step.
+        # Each start may repeat what the first start has logged before its first step.
         self._of_starts = Repeats(row for row in _rows(BEFORE_FIRST_STEP.findall(text)) if row.attempt != attempt)
 
     def _read(self, count: int) -> bool:
@@ -68,8 +68,8 @@ class Journal:
         step = process.step()
         with self._lock:
             self.read_back(lambda row: row.step >= step if step else _is_at_or_after(row.label, label))
-            found = {key: self._take(key, label, step, value) for key, value in values.items()}
-        return {key: row for key, row in found.items() if row}
+            rows_by_key = {key: self._take(key, label, step, value) for key, value in values.items()}
+        return {key: row for key, row in rows_by_key.items() if row}
 
     def _take(self, key: str, label: Any, step: int, value: Any) -> Row | None:
         row = self._repeats.take(key, label, step, value)
@@ -78,7 +78,7 @@ class Journal:
         return row or (None if step else self._of_starts.take(key, label, step, value))
 
     def keeps_first(self, values: Mapping[str, Any], rows: Mapping[str, Row]) -> None:
-        """The library cannot replace a value. Says so if the run has taken another course."""
+        """The library cannot replace a value. Warns if a redone loss differs from the first."""
         for key, row in rows.items():
             first, now = row.values[key], values[key]
             is_loss = "loss" in key.lower() and isinstance(first, (int, float)) and isinstance(now, (int, float))
@@ -90,7 +90,7 @@ class Journal:
                 )
 
     def record(self, label: Any, values: dict[str, Any], mark: Any) -> None:
-        """Before the library gets the values. The line break comes first, which ends a line that a kill has cut short."""
+        """Called before the library gets the values. The line break comes first, which ends a line that a kill has cut short."""
         line = b"\n" + json.dumps(Row(process.step(), self.attempt, label, values, mark), separators=(",", ":")).encode()
         with self._lock:
             if self._file is None:
@@ -123,12 +123,12 @@ def _lines_backwards(text: bytes) -> Iterator[bytes]:
 
 def _rows(lines: Iterable[bytes]) -> Iterator[Row]:
     for line in lines:
-        with contextlib.suppress(ValueError, TypeError):  # a kill has cut it short
+        with contextlib.suppress(ValueError, TypeError):  # a kill has cut the line short
             yield Row(*json.loads(line))
 
 
 def _is_at_or_after(label: Any, other: Any) -> bool:
-    """By the script's own count. A row without one tells nothing."""
+    """Compares by the script's own count. A row without a count gives no evidence."""
     return isinstance(other, (int, float)) and other > 0 and (not isinstance(label, (int, float)) or label >= other)
 
 
@@ -153,7 +153,7 @@ class Journals:
 
 
 def plain_value(value: Any) -> Any:
-    """As JSON can hold it; None for an image, say."""
+    """Returns the value as JSON can hold it, or None for a value such as an image."""
     if isinstance(value, Mapping):
         return {str(key): plain_value(each) for key, each in value.items()}
     if hasattr(value, "item") and hasattr(value, "shape") and math.prod(value.shape) == 1:

@@ -22,7 +22,7 @@ RUN_NAME, PARENT = "mlflow.runName", "mlflow.parentRunId"  # tags
 SYSTEM = "system/"  # metrics of MLflow's own thread, which counts by itself
 
 _runs, _journals = runs.Runs(NAME), Journals(NAME)
-_parameters: dict[str, dict[str, str]] = {}  # that each continued run had already
+_parameters: dict[str, dict[str, str]] = {}  # the parameters that each continued run had already
 _log_batch: Callable[..., Any]
 
 
@@ -114,7 +114,7 @@ def _metric(
 
 
 def _parameter(plain: Callable[..., Any], client: Any, run_id: str, key: str, value: Any, *more: Any, **named: Any) -> Any:
-    """Logs a repeated parameter with its first value, but returns what the script expects, also if that is to be awaited."""
+    """Logs a repeated parameter with its first value, but returns what the script expects, also if that is a pending operation."""
     if _has_parameter(run_id, key, value) and str(value) != _parameters[run_id][key]:
         result = plain(client, run_id, key, _parameters[run_id][key], *more, **named)
         return value if isinstance(result, str) else result
@@ -136,7 +136,7 @@ def _done() -> Any:
 
 @tolerated(ONCE)
 def _repeated(client: Any, run_id: str, points: Sequence[tuple[str, Any, int, int]], synchronous: bool | None) -> set[tuple[str, int]]:
-    """Records the new points, and returns the key and the step of the others."""
+    """Records the new points, and returns the key and the step of each repeated point."""
     points = [point for point in points if not point[0].startswith(SYSTEM)]
     journal = _journal(client, run_id) if points else None
     repeated: set[tuple[str, int]] = set()
@@ -164,7 +164,7 @@ def _journal(client: Any, run_id: str) -> Journal | None:
 
 
 def _log_lost(client: Any, run_id: str, journal: Journal) -> None:
-    """What a killed process had queued, or was sending. A run names each metric's latest point, by step and then by time."""
+    """Logs the metrics that a killed process had queued or was sending. A run has each metric's latest point, by step and then by time."""
     if not journal.earlier:
         return
     latest = {each.key: (each.step, each.timestamp) for each in client.get_run(run_id).data.to_proto().metrics}

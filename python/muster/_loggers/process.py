@@ -1,4 +1,4 @@
-"""Where the process that logs stands in the run."""
+"""The attempt, the step and the files of the process that logs."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def step() -> int:
 
 
 def may_lack_files() -> bool:
-    """Whether an earlier process of this rank may have kept its files where this one cannot read them."""
+    """Whether an earlier process of this rank may have kept its files where this process cannot read them."""
     return generation() > 1 and ("://" in _storage or os.environ.get("WORLD_SIZE") != os.environ.get("LOCAL_WORLD_SIZE"))
 
 
@@ -69,7 +69,7 @@ def _follow_last_rank(folder: Path, name: str, rank: int, _generation: int) -> N
 
 
 def make_folder(folder: Path) -> None:
-    """For a `file`. The checkpoint location may be in the user's repository."""
+    """Makes the folder of a `file`. The checkpoint location may be in the user's repository."""
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     if not (folder / ".gitignore").exists():
         (folder / ".gitignore").write_text("*\n")

@@ -11,7 +11,7 @@ from .._patching import Patches
 
 
 def attach(library: str, module: ModuleType, patches: Patches, folder: str) -> None:
-    """folder: is removed after the rehearsal"""
+    """folder: a folder that is removed after the rehearsal"""
     place = os.path.join(folder, library)
 
     def disabled(plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:

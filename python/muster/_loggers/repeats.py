@@ -1,7 +1,7 @@
 """Tells the values that a recovery logs again from new ones. Pure.
 
-The script's step alone does not tell: it may be absent, count epochs, or begin at 0 again after a resume. So a value is a
-repetition if both that step and Muster's are those of the first time. Where Muster's is not known, an equal value counts too.
+The script's step alone is not enough: it may be absent, count epochs, or begin at 0 again after a resume. So a value is a
+repetition if both the script's step and Muster's step are as the first time. Where Muster's step is unknown, an equal value counts too.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from typing import Any, NamedTuple
 class Row(NamedTuple):
     """One call of a logger.
 
-    step: Muster's; 0 if it is not known
+    step: Muster's step; 0 if it is not known
     label: the script's step, if it gives one
-    values: by key; None for one that is neither a number nor text
+    values: by key; None for a value that is neither a number nor text
     mark: what the library needs to find the row in its own store
     """
 
@@ -55,7 +55,7 @@ class Repeats:
 
 
 def of_last_training(newest_first: Iterable[Row], from_step: int = 0) -> Iterator[Row]:
-    """The rows that can be repeated, the newest first. Steps that fall within an attempt belong to a new training.
+    """The rows that can be repeated, the newest first. Where the step decreases within an attempt, a new training has begun.
 
     from_step: rows of earlier steps are not needed"""
     later = None

@@ -20,7 +20,7 @@ from . import process
 
 T = TypeVar("T")
 
-RUNS_MAX = 256  # of one rank and library
+RUNS_MAX = 256  # the most runs that are remembered for one rank and library
 PURPOSE = b"logger runs"
 TIME = r"\d\d[-_:.h]?\d\d(?:[-_:.m]?\d\d(?:[._]\d{3,6})?)?"
 # What differs between two starts of a script: a date with or without the time, a time, Unix time, and Lightning's next version.
@@ -34,7 +34,7 @@ class Request(NamedTuple):
     """A call that opens a run.
 
     name: a digest of what the script calls the run, without dates
-    detail: a digest of what else may tell it from others, such as its configuration; empty if there is nothing
+    detail: a digest of what else may tell the run from other runs, such as its configuration; empty if there is nothing
     place: the folder or id that the script asks for, if any
     """
 
@@ -46,8 +46,8 @@ class Request(NamedTuple):
 class Known(NamedTuple):
     """A run that a process of this rank has opened.
 
-    has_ended: the script has closed it without an error and has gone on, perhaps to another training
-    files: that its processes have written
+    has_ended: the script has closed it without an error and has continued, perhaps to another training
+    files: the files that the run's processes have written
     """
 
     name: str
@@ -59,7 +59,7 @@ class Known(NamedTuple):
 
 
 class Choice(NamedTuple):
-    """place: empty for a new run; reason: why it is new, if there was a run to continue"""
+    """place: empty for a new run; reason: why the run is new, if there was a run to continue"""
 
     place: str = ""
     reason: str = ""
@@ -81,7 +81,7 @@ def _digest(text: str) -> str:
 
 
 def _output_of_trainer() -> str:
-    """If a callback of Trainer makes the call. Folds and seeds often differ in nothing else."""
+    """Returns Trainer's output folder if a callback of Trainer makes the call. Folds and seeds often differ in nothing else."""
     for frame, _ in traceback.walk_stack(sys._getframe()):
         if str(frame.f_globals.get("__name__")).startswith("transformers.") and hasattr(frame.f_locals.get("args"), "output_dir"):
             return os.path.abspath(frame.f_locals["args"].output_dir or "")
@@ -94,7 +94,7 @@ def _is_in_elastic_function() -> bool:
 
 
 def choose(earlier: Sequence[Known], asked: Request) -> Choice:
-    """Pure. A restarted script may skip the trainings that it has finished, so the order of its calls tells nothing. Where
+    """Pure. A restarted script may skip the trainings that it has finished, so the order of its calls proves nothing. Where
     the call may belong to another training, a second run does less harm than two trainings in one."""
     if any(each.place == asked.place for each in earlier):
         return Choice(asked.place)
@@ -122,7 +122,7 @@ class Runs:
     def __init__(self, library: str) -> None:
         self._library = library
         self._own: dict[str, bool] = {}  # whether each run of this process has ended
-        self._ended_last: list[str] = []  # since a run was opened
+        self._ended_last: list[str] = []  # the runs that have ended since a run was last opened
         self._is_exiting = False
 
     def find(self, asked: Request) -> Choice:
@@ -168,7 +168,7 @@ class Runs:
             say(f"cannot note that a run of {self._library} has been closed, so a restart may not continue the right one: {problem}")
 
     def _read(self) -> list[Known]:
-        """It names folders to write to, so it is signed like the other files that a node takes from the storage."""
+        """The file names folders to write to, so it is signed like the other files that a node takes from the storage."""
         try:
             mac, _, text = process.file(self._library).read_bytes().partition(b"\n")
         except FileNotFoundError:

@@ -1,4 +1,4 @@
-"""PyTorch's `SummaryWriter`. A redone value takes the place of the first in its event file, so every reader sees it once."""
+"""PyTorch's `SummaryWriter`. A redone value takes the place of the first value in its event file, so every reader sees it once."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def _opened(writer: Any, asked: runs.Request, choice: runs.Choice) -> None:
 
 
 def _add_hparams(plain: Callable[..., None], writer: Any, hparam_dict: Any, *arguments: Any, **named: Any) -> None:
-    """Their run is named after the time and closed at once, so only they tell it from others."""
+    """The run of the hyperparameters is named after the time and closed at once, so only their values tell it from other runs."""
     _hparams.append(hparam_dict)
     try:
         plain(writer, hparam_dict, *arguments, **named)
@@ -100,7 +100,7 @@ def _add(plain: Callable[..., None], writer: Any, event: Any, step: Any = None, 
 
 @tolerated(ONCE)
 def _has_replaced(writer: Any, event: Any) -> bool:
-    """A repeated event gets the wall time of the first, by which the journal finds it."""
+    """A repeated event gets the wall time of the first event, by which the journal finds it."""
     key, folder = key_of(event), _place(writer.get_logdir())
     if is_purge(event):
         _files.pop(folder, None)
@@ -141,7 +141,7 @@ def _read(writer: Any, journal: Journal) -> EventFiles:
 
 
 def _write_lost(writer: Any, journal: Journal) -> None:
-    """The scalars that were still in the queue of a killed process."""
+    """Writes the scalars that were still in the queue of a killed process."""
     files = _read(writer, journal)
     for key, value in _logged(journal).items():
         if value is not None and files.has_lost(key):

@@ -1,5 +1,5 @@
-"""`wandb.init` and `Run.log`. Weights & Biases cannot replace a row, so the first stays. It numbers its rows itself, and
-a continued run numbers on."""
+"""`wandb.init` and `Run.log`. Weights & Biases cannot replace a row, so the first row stays. It numbers its rows itself, and
+a continued run continues that count."""
 
 from __future__ import annotations
 
@@ -107,9 +107,9 @@ def _opened(run: Any, asked: runs.Request, choice: runs.Choice, is_continued: bo
 
 
 def _log_lost(run: Any, rows: Rows, journal: Journal, held: int | None) -> None:
-    """The rows that a killed process had not written or sent yet.
+    """Logs the rows that a killed process had not written or sent yet.
 
-    held: W&B's own step of the newest row that it has"""
+    held: W&B's own step of the newest row that W&B has"""
     if held is None:
         say(f"the last rows before the failure may be missing in {NAME}, because this host lacks the earlier offline files of {run.id}")
         held = max((row.mark[0] for row in journal.earlier), default=-1)
@@ -128,7 +128,7 @@ def _log_lost(run: Any, rows: Rows, journal: Journal, held: int | None) -> None:
 
 
 def _configure(plain: Callable[..., Any], config: Any, key: Any, val: Any, allow_val_change: Any = None) -> Any:
-    """A resumed run has the configuration of the earlier process, and the script expects to set it as in a new one."""
+    """A resumed run has the configuration of the earlier process, and the script expects to set it as in a new run."""
     return plain(config, key, val, any(each() is config for each in _continued_configs) or allow_val_change)
 
 

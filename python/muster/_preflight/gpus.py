@@ -17,7 +17,7 @@ import torch.distributed as dist
 
 ATTEMPTS, CALLS = 40, 3  # calls in a row hide the time of a launch
 GIB = 1 << 30
-SMALL, SMALL_NS_MIN = 128, 10_000_000  # the time of so small a matrix is mostly that of the CPU, so only a gross delay counts
+SMALL, SMALL_NS_MIN = 128, 10_000_000  # the time of so small a matrix is mostly the CPU's time, so only a gross delay counts
 LIMIT_SECONDS = 60  # after the imports; the ranks wait for the check
 
 

@@ -39,7 +39,7 @@ class ProbeError(Exception):
 
 
 def quickest(call: Callable[[], object]) -> float:
-    """Seconds, with the wait for the GPU."""
+    """Returns the seconds of the quickest of four calls, including the wait for the GPU."""
     times = []
     for _ in range(4):
         began = time.perf_counter()

@@ -1,4 +1,4 @@
-"""The best recovery that a script can get. Pure. Only the run sees the script's objects, so it may choose a slower one."""
+"""The best recovery that a script can get. Pure. Only the run sees the script's objects, so it may choose a slower level."""
 
 from __future__ import annotations
 

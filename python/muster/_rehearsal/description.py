@@ -36,7 +36,7 @@ class Describer:
         LASTING.wrap(torch.autograd, "backward", self._backward)
 
     def _backward(self, plain: Callable[..., Any], tensors: Any, *more: Any, **named_arguments: Any) -> Any:
-        if self._updated:  # of a step that was not reported, such as a process's first
+        if self._updated:  # left by a step that was not reported, such as a process's first step
             self._losses, self._updated = [], []
         if torch.is_tensor(tensors) and tensors.numel() == 1:
             self._losses.append(stored(tensors).detach().clone())
@@ -48,7 +48,7 @@ class Describer:
         self._updated += [(id(each), f"number {at} of {type(optimizer).__name__}", _of_tensor(each)) for at, each in enumerate(parameters)]
 
     def describe(self, graph: Graph | None, registered: Mapping[str, Any]) -> dict[str, Any]:
-        """As the Java record `RehearsedStep`."""
+        """Returns the fields of the Java record `RehearsedStep`."""
         models = list(graph.models) if graph else [each for each in registered.values() if isinstance(each, torch.nn.Module)]
         names = {id(each): f"`{name}`" for model in models for name, each in model.named_parameters()}
         weights: dict[str, str] = {}
@@ -72,7 +72,7 @@ def _variables() -> Iterator[tuple[str, str]]:
 
 
 def _untrained(models: Iterable[torch.nn.Module]) -> Iterator[tuple[str, str]]:
-    """Such as a moving average, or the statistics of a normalization."""
+    """Yields the tensors that no optimizer trains, such as a moving average, or the statistics of a normalization."""
     for number, model in enumerate(models):
         for path, layer in model.named_modules():
             frozen = {name: each for name, each in layer.named_parameters(recurse=False) if not each.requires_grad}
@@ -83,7 +83,7 @@ def _untrained(models: Iterable[torch.nn.Module]) -> Iterator[tuple[str, str]]:
 
 def _changes(graph: Graph | None) -> Iterator[tuple[str, str]]:
     for path, node in graph.nodes.items() if graph else ():
-        for key, value in () if path == "<>." else node.changes(True).items():  # which holds variables only during a snapshot
+        for key, value in () if path == "<>." else node.changes(True).items():  # "<>." holds variables only during a snapshot
             yield named([(path, key)]), _text(value.entries if type(value) is Content else value)
 
 

@@ -25,14 +25,14 @@ def folder() -> str:
 
 
 def begin() -> None:
-    """Before the first step of a training."""
+    """Called before the first step of a training."""
     global _recorder
     if _recorder is None and folder():
         _recorder = _Recorder(folder())
 
 
 def follow(graph: Graph | None) -> None:
-    """The script's objects from now on."""
+    """Sets the script's objects that later steps describe."""
     global _graph
     _graph = graph if folder() else None
 
@@ -44,7 +44,7 @@ def is_on() -> bool:
 def stepped(place: tuple[int, int, int], step: int, saved: Callable[[], int], objects: Mapping[str, Any]) -> None:
     """place: the generation, the rank and the world size
     saved: waits for the newest snapshot of this process, and returns its step; 0 without one
-    objects: that the script has registered"""
+    objects: the objects that the script has registered"""
     if _recorder:
         _recorder.stepped(place, step, saved, objects)
 
@@ -52,7 +52,7 @@ def stepped(place: tuple[int, int, int], step: int, saved: Callable[[], int], ob
 class _Recorder:
     def __init__(self, path: str) -> None:
         self._folder, self._describer = path, Describer()
-        self._steps: list[dict[str, Any]] = []  # since the last cut
+        self._steps: list[dict[str, Any]] = []  # the descriptions since the last cut
         self._before: int | None = None
 
     def stepped(self, place: tuple[int, int, int], step: int, saved: Callable[[], int], objects: Mapping[str, Any]) -> None:

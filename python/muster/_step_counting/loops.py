@@ -27,7 +27,7 @@ from .._recovery.rank import PATCHES, tolerated
 from .._recovery.training import TrainingNotes, how_to_resume
 from . import origin, wrapped
 
-SHARE_OF_GRACE = 0.7  # in which the script's next save has to be due
+SHARE_OF_GRACE = 0.7  # the share of the grace period in which the script's next save has to be due
 
 _loop: Loop | None = None
 
@@ -44,7 +44,7 @@ class Loop:
         self._updated: set[int] = set()
         self._loss = StepLoss()
         self._total: int | None = None
-        self._saved = ""  # the line for a save that is not yet behind a point
+        self._saved = ""  # the line for a stop, from the script's save until the next backward pass
         self._saved_at = self._interval = 0.0
         self._between = False  # a step has ended since the last batch
         self._counters: list[dict[Any, int]] = []
@@ -66,7 +66,7 @@ class Loop:
         if not self._began:
             self._began, self._saved_at = True, time.monotonic()
             self._begin(optimizer)
-            if not wrapped.current:  # which takes a snapshot at a stop
+            if not wrapped.current:  # a wrapped loop takes a snapshot at a stop
                 stop.enter(self._obstacle)
             atexit.register(progress.finish)
             _follow_evaluation()
@@ -126,7 +126,7 @@ class Loop:
         self._between = False
 
     def batch_ended(self) -> None:
-        """The body of the script's loop is through, which is where the script would save."""
+        """The body of the script's loop has ended, which is where the script would save."""
         accelerator, between, self._between = self.accelerator(), self._between, False
         if wrapped.current or not between or accelerator is None or not accelerator.project_configuration.automatic_checkpoint_naming:
             return
@@ -137,7 +137,7 @@ class Loop:
 
     @tolerated("tell whether Accelerate's checkpoints hold the position in the data")
     def _holds_position(self, accelerator: Any) -> bool:
-        """They do with a stateful loader, or if a registered object other than a scheduler counts up with the steps."""
+        """Checkpoints hold the position with a stateful loader, or if a registered object other than a scheduler counts steps."""
         counters: dict[Any, int] = {}
         self._counters.append(counters)
         for index, each in enumerate(accelerator._custom_objects):
@@ -148,7 +148,7 @@ class Loop:
 
 
 def _total(accelerator: Any) -> int | None:
-    """What a prepared scheduler was told, if it keeps that. Accelerate steps it once for each process."""
+    """Returns the total steps of a prepared scheduler, if it keeps that number. Accelerate steps a scheduler once for each process."""
     for prepared in accelerator._schedulers if accelerator else ():
         scheduler = getattr(prepared, "scheduler", None)
         function = (getattr(scheduler, "lr_lambdas", None) or [None])[0]
@@ -159,7 +159,7 @@ def _total(accelerator: Any) -> int | None:
 
 
 def is_followed() -> bool:
-    """Whether the script updates through Accelerate or Fabric. With DeepSpeed, Accelerate leaves that to the engine."""
+    """Whether the script updates through Accelerate or Fabric. With DeepSpeed, Accelerate leaves the update to the engine."""
     return _loop is not None and _loop._began
 
 

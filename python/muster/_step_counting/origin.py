@@ -16,7 +16,7 @@ import torch
 from .._recovery.rank import tolerated
 from .._recovery.training import read_lines
 
-TENSORS, VALUES = 4, 256  # about as many are sampled
+TENSORS, VALUES = 4, 256  # about so many tensors are sampled, and so many values of each
 
 
 class Origins:
@@ -26,7 +26,7 @@ class Origins:
         self._file = file
 
     def find(self, optimizer: Any, is_first_start: bool, ahead: int) -> int | None:
-        """Before the first update. None: the script has loaded a state whose step is not known.
+        """Called before the first update. Returns None if the script has loaded a state whose step is not known.
 
         ahead: the updates in the optimizer's count that were no steps; the checkpoints of the first start include them too
         """
@@ -59,19 +59,19 @@ def count_in(optimizer: Any) -> int:
 
 
 def states_of(optimizer: Any) -> list[Any]:
-    """The state of each parameter. An optimizer that only calls others has none of its own."""
+    """The state of each parameter. An optimizer that only calls other optimizers has no state of its own."""
     return [state for each in _with_inner(optimizer) for state in each.state.values()]
 
 
 def _with_inner(optimizer: Any) -> list[Any]:
-    found = [optimizer]
-    for outer in found:
+    optimizers = [optimizer]
+    for outer in optimizers:
         for value in list(vars(outer).values()):
             for each in value.values() if isinstance(value, dict) else value if isinstance(value, (list, tuple)) else (value,):
                 is_optimizer = isinstance(each, torch.optim.Optimizer) and hasattr(each, "state") and hasattr(each, "param_groups")
-                if is_optimizer and not any(each is known for known in found):
-                    found.append(each)
-    return found
+                if is_optimizer and not any(each is known for known in optimizers):
+                    optimizers.append(each)
+    return optimizers
 
 
 def _trained(optimizer: Any) -> list[torch.Tensor]:

@@ -31,14 +31,14 @@ class StepCounter:
     current: StepCounter | None = None
 
     def __init__(self, step: int | None, advice: str, is_common: bool) -> None:
-        """step: after which the loop begins, if known; is_common: all ranks know it, and not only rank 0"""
+        """step: the step after which the loop begins, if known; is_common: all ranks know that step, and not only rank 0"""
         StepCounter.current = self
         self.training = TrainingNotes("without a framework", is_counted=False)
         self.first, self._advice, self._is_common = step, advice, is_common
         self._made = 0
         self._updated: set[int] = set()
         self._has_begun = self._has_failed = False
-        self._silent_steps = int(_sees_muster())  # its call of `muster.step` would follow the update
+        self._silent_steps = int(_sees_muster())  # the script's call of `muster.step` would follow the update
 
     @property
     def step(self) -> int:
@@ -117,14 +117,14 @@ def _sees_muster() -> bool:
 
 
 class Updates:
-    """Called before and after the `step` of every optimizer. Of one that wraps another, only the inner call counts."""
+    """Called before and after the `step` of every optimizer. Where one optimizer wraps another, only the inner call counts."""
 
     def __init__(self) -> None:
         self._counter: StepCounter | None = None
         self._has_begun = self._is_open = self._was_prepared = False
-        self._ahead = 0  # by which the optimizer's own count exceeds the steps
-        self._optimizer: Callable[[], Any] = lambda: None  # that has made the newest step
-        self._outer = self._optimizer  # of the open calls; a restart samples the weights of that one
+        self._ahead = 0  # by how much the optimizer's own count exceeds the steps
+        self._optimizer: Callable[[], Any] = lambda: None  # the optimizer that has made the newest step
+        self._outer = self._optimizer  # the outermost optimizer of the open calls, whose weights a restart samples
 
     @tolerated("count the script's steps")
     def __call__(self, optimizer: Any, is_after: bool) -> None:
@@ -144,7 +144,7 @@ class Updates:
             if not _is_capturing() and wrapped.current.updated(optimizer):
                 self._report_wrapped(wrapped.current)
         elif was_open and self._counter and not is_counted_elsewhere() and self._counter is StepCounter.current:
-            parameters = optimizer.param_groups[0]["params"]  # a new optimizer for the same model takes the place of the old one
+            parameters = optimizer.param_groups[0]["params"]  # a new optimizer for the same model replaces the old optimizer
             if self._counter.updated(id(parameters[0] if parameters else optimizer)):
                 self._optimizer = self._outer
 

@@ -19,9 +19,9 @@ class Steps:
     """Several optimizers that update in turn make one step.
 
     first: the step that the loop continues after
-    optimizers: those that have updated
+    optimizers: the optimizers that have updated
     accumulates: a backward pass has followed the last update
-    loss: of the newest step, if the script has passed one to `backward`
+    loss: the newest step's loss, if the script has passed one to `backward`
     is_exact: the loop continues from a snapshot that this start of the run has taken, so a redone step must repeat its loss
     """
 
@@ -78,5 +78,5 @@ class Steps:
         return is_step
 
     def has_used_gradients(self, optimizer: Any) -> bool:
-        """Whether this optimizer has updated since the last backward pass. Some update less often than others."""
+        """Whether this optimizer has updated since the last backward pass. Some optimizers update less often than others."""
         return id(optimizer) in self._since_backward

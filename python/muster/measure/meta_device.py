@@ -22,7 +22,7 @@ RECURRENT = re.compile("linear|mamba|recurrent|conv")  # kinds of layers without
 
 
 def model_class(config: Any) -> Any:
-    """Returns the class that the config names, or else the one in which its family is pretrained."""
+    """Returns the class that the config names, or else the class in which its family is pretrained."""
     transformers = importlib.import_module("transformers")
     auto = importlib.import_module("transformers.models.auto.modeling_auto")
     names = list(config.architectures or [])
