@@ -7,6 +7,6 @@ master starts a new one without counting a failure. So nothing of an earlier pas
 A process runs its prelude in one of three ways:
 
 - *together* with all other ranks in their true group, which yields the `Record` that the other two ways depend on;
-- *ahead*, as a spare, in a stand-in group and with a rank that it may never get;
-- *alone*, as a replacement, in a stand-in group and with its true rank, while the survivors wait.
+- *ahead*, as a spare, in a fake group and with a rank that it may never get;
+- *alone*, as a replacement, in a fake group and with its true rank, while the survivors wait.
 """

@@ -1,4 +1,4 @@
-"""The collectives of a prelude: recorded where all ranks run it together, and replayed in a stand-in group.
+"""The collectives of a prelude: recorded where all ranks run it together, and replayed in a fake group.
 
 Any other is named with its line. PyTorch counts the collectives of a group, so one that was called from C++ is noticed too.
 """
@@ -164,7 +164,7 @@ class Recorder:
 
 
 class Replayer:
-    """In a stand-in group.
+    """In a fake group.
 
     barrier: called for each barrier
     give_up: called with a reason if the calls are not those that were recorded
