@@ -25,7 +25,7 @@ import java.util.function.Consumer;
  */
 final class SelfTest {
   private static final Duration LIMIT = Duration.ofMinutes(3);
-  private static final int REMOVALS = 5;
+  private static final int REMOVAL_ATTEMPTS = 5;
 
   /** One line of {@code probes.py}; a higher rate is better. */
   record Probed(Finding finding, double rate) {}
@@ -186,7 +186,7 @@ final class SelfTest {
     return events.stream().filter(event -> event.topic().equals(topic)).map(Event::text).toList();
   }
 
-  /** The command refuses while another node is still in the run, and takes a second to say so. */
+  /** The command refuses while another node is still in the run, and takes a second to refuse. */
   private void remove(List<Part> parts) throws IOException, InterruptedException {
     try (var scratch = ScratchRun.create()) {
       for (var part : parts) {
@@ -194,7 +194,7 @@ final class SelfTest {
             scratch.muster(
                 List.of("checkpoints", "prune", "--all", "--yes", plan.placeOf(part)), python);
         var ran = Invocation.of(line, LIMIT);
-        for (int tries = 1; tries < REMOVALS && ran.failure().isPresent(); tries++) {
+        for (int tries = 1; tries < REMOVAL_ATTEMPTS && ran.failure().isPresent(); tries++) {
           ran = Invocation.of(line, LIMIT);
         }
         if (ran.failure().isPresent()) {

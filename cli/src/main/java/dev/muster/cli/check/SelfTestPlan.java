@@ -4,12 +4,12 @@ import java.util.List;
 import java.util.Locale;
 
 /**
- * What a self-test is to do. All nodes get the same line.
+ * The settings of a self-test. All nodes get the same line.
  *
  * @param name the same on all nodes, and new for each submission
  * @param place the checkpoint location, in which the test makes a folder of its own
- * @param isFirstNode whether this node cleans up after all
- * @param ranks on each node; 0: one for each GPU
+ * @param isFirstNode whether this node cleans up for all nodes
+ * @param ranks the number of ranks on each node; 0: one for each GPU
  * @param flags further flags of {@code muster run}
  */
 public record SelfTestPlan(
@@ -21,7 +21,7 @@ public record SelfTestPlan(
     List<String> flags,
     List<Part> parts) {
 
-  /** One run of the test. The probes come first, and the others are the recovery levels. */
+  /** One run of the test. The probes come first, and the other parts are the recovery levels. */
   public enum Part {
     PROBES,
     IN_PLACE,
@@ -29,7 +29,7 @@ public record SelfTestPlan(
     FROM_MEMORY,
     OWN_CHECKPOINT;
 
-    /** Returns its name on a command line. */
+    /** Returns the part's name on a command line. */
     public String word() {
       return name().toLowerCase(Locale.ROOT).replace('_', '-');
     }

@@ -15,7 +15,7 @@ import picocli.CommandLine.Option;
 
 /** The flags of {@code muster kubernetes} that {@code muster run} lacks, and their manifests. */
 public final class KubernetesFlags {
-  /** What a pod needs after Muster's deadline for a stop, to end its processes. */
+  /** The time that a pod needs after Muster's deadline for a stop, to end its processes. */
   private static final int EXIT_SECONDS = 10;
 
   @Option(
@@ -89,9 +89,9 @@ public final class KubernetesFlags {
    * Returns the manifests of a run as YAML.
    *
    * @param replacedNodes the cap of {@code --replace-nodes}
-   * @param runWords what follows {@code muster run} in each pod
+   * @param runWords the words after {@code muster run} in each pod
    * @param tokens gives the token for an object name; not asked if a Secret was named
-   * @throws UserError if the flags describe pods that could not run it
+   * @throws UserError if the flags describe pods in which the run could not work
    */
   public String manifests(
       String run,

@@ -11,17 +11,17 @@ import java.util.Map;
  * The Kubernetes objects of one run.
  *
  * @param namespace null leaves it to kubectl
- * @param labels the user's, for all objects and pods
- * @param pods how many to start
+ * @param labels the user's labels, for all objects and pods
+ * @param pods the number of pods to start
  */
 record Manifests(PodTemplate pod, String namespace, Map<String, String> labels, int pods) {
   private static final String KUBEFLOW = "trainer.kubeflow.org";
 
-  /** Requeue and SIGTERM: a new pod joins or resumes the run. */
+  /** The exit codes of a requeue and of SIGTERM: a new pod joins or resumes the run. */
   private static final List<Integer> REPLACE = List.of(75, 143);
 
   /**
-   * The run has failed, its line is wrong, a retry would not help, its result is in doubt, or a
+   * The exit codes that fail the Job: the run has failed, its line is wrong, a retry would not help, its result is in doubt, or a
    * user has stopped it.
    */
   private static final List<Integer> FAIL = List.of(1, 2, 93, 94, 130);
@@ -29,7 +29,7 @@ record Manifests(PodTemplate pod, String namespace, Map<String, String> labels, 
   /** Applies to all other ends of a pod, such as running out of memory. */
   private static final int RETRIES_PER_POD = 6;
 
-  /** What runs the pods. */
+  /** The kind of object that runs the pods. */
   enum Kind {
     JOB,
     JOBSET,
@@ -45,7 +45,7 @@ record Manifests(PodTemplate pod, String namespace, Map<String, String> labels, 
     };
   }
 
-  /** It is immutable, because pods with different tokens could not talk to each other. */
+  /** The Secret is immutable, because pods with different tokens could not talk to each other. */
   Map<String, Object> secret(Token token) {
     var secret = header("v1", "Secret", pod.secret());
     secret.put("immutable", true);
@@ -131,7 +131,7 @@ record Manifests(PodTemplate pod, String namespace, Map<String, String> labels, 
     return map("action", action, "onExitCodes", exit);
   }
 
-  /** It has no failure policy, because a JobSet's restart would end the pods that survived. */
+  /** The JobSet has no failure policy, because a JobSet's restart would end the pods that survived. */
   private Map<String, Object> jobSetSpec(Map<String, Object> jobLabels) {
     var job =
         map("metadata", jobLabels.isEmpty() ? null : map("labels", jobLabels), "spec", jobSpec());
@@ -140,7 +140,7 @@ record Manifests(PodTemplate pod, String namespace, Map<String, String> labels, 
         "replicatedJobs", List.of(map("name", "node", "replicas", 1, "template", job)));
   }
 
-  /** It has no torch policy, which would make the first pod the place where all others meet. */
+  /** The runtime has no torch policy, which would make the first pod the rendezvous host. */
   private Map<String, Object> trainingRuntime() {
     var jobSet = jobSetSpec(map(KUBEFLOW + "/trainjob-ancestor-step", "trainer"));
     var spec = map("mlPolicy", map("numNodes", pods), "template", map("spec", jobSet));

@@ -100,7 +100,7 @@ record PodTemplate(
 
   /** The copy keeps the dates of the jars, on which the class archive depends. */
   private Map<String, Object> installer() {
-    var small = map("cpu", "100m", "memory", "512Mi"); // a quota refuses a container without any
+    var small = map("cpu", "100m", "memory", "512Mi"); // a quota requires requests
     return map(
         "name", "install-muster",
         "image", flags.musterImage,
@@ -132,7 +132,7 @@ record PodTemplate(
         "volumeMounts", mounts());
   }
 
-  /** Kubernetes would replace {@code $(NAME)} by a variable, and replaces {@code $$} by one. */
+  /** Kubernetes would replace {@code $(NAME)} by a variable, and {@code $$} by {@code $}. */
   private static String unexpanded(String word) {
     return word.replace("$", "$$");
   }
@@ -183,7 +183,7 @@ record PodTemplate(
     return map("requests", requests, "limits", limits);
   }
 
-  /** Returns null for a self-test, which serves no health. */
+  /** Returns null for a self-test, which serves no health endpoint. */
   private Map<String, Object> probe(String path, int periodSeconds, int failures) {
     if (!arguments.getFirst().equals("run")) {
       return null;

@@ -10,7 +10,7 @@ import java.util.Map;
 import java.util.stream.IntStream;
 
 /**
- * What a run needs to replace its pods: an account with rights to its own Job, and the blocker pods
+ * The objects that a run needs to replace its pods: an account with rights to its own Job, and the blocker pods
  * that {@code dev.muster.scheduler.kubernetes} describes.
  *
  * @param name the name of the run's Kubernetes objects
@@ -117,7 +117,7 @@ record Replacements(String name, int cap) {
         "verbs", List.of(verbs));
   }
 
-  /** It lacks the run's own labels, by which its Service and its users select the nodes. */
+  /** A blocker lacks the run's labels, by which the Service and the users select the nodes. */
   private Map<String, Object> blocker(String pod, Manifests manifests) {
     var flags = manifests.pod().flags();
     var small = map("cpu", "1m", "memory", "16Mi");

@@ -8,13 +8,13 @@ import java.util.stream.Stream;
 import picocli.CommandLine.Model.CommandSpec;
 
 /**
- * A line of a front end, such as {@code trl sft}: a program that ends by calling a launcher. In
- * {@code read_front_end.py} it runs up to that call, which is then read as if it had been typed.
+ * A line of a front end, such as {@code trl sft}: a program that ends by calling a launcher. {@code
+ * read_front_end.py} runs the program up to that call, which is then read as if it had been typed.
  */
 record FrontEndLine(List<String> program, CommandSpec run, Map<String, String> environment)
     implements Launcher {
   /** The programs, each with its commands that train. */
-  private static final Map<String, List<String>> KNOWN =
+  private static final Map<String, List<String>> TRAINING_COMMANDS =
       Map.of(
           "trl", List.of("sft", "dpo", "grpo", "kto", "reward", "rloo", "distillation"),
           "swift", List.of("sft", "pt", "rlhf"),
@@ -23,7 +23,7 @@ record FrontEndLine(List<String> program, CommandSpec run, Map<String, String> e
           "tune", List.of("run"),
           "lmf", List.of("train"));
 
-  /** Front ends pass these even if the user has set none of them. */
+  /** Front ends pass these flags even if the user has set none of them. */
   static final Set<String> RENDEZVOUS =
       Set.of(Launch.NODES, "--node-rank", "--master-addr", "--master-port");
 
@@ -34,18 +34,18 @@ record FrontEndLine(List<String> program, CommandSpec run, Map<String, String> e
       return Stream.empty();
     }
     var name = command.getFirst().substring(command.getFirst().lastIndexOf('/') + 1);
-    return KNOWN.getOrDefault(name, List.of()).contains(command.get(1))
+    return TRAINING_COMMANDS.getOrDefault(name, List.of()).contains(command.get(1))
         ? Stream.of(new FrontEndLine(List.of(name, command.get(1)), run, environment))
         : Stream.empty();
   }
 
-  /** Its flags never stand among Muster's. */
+  /** A front end's flags never stand among Muster's. */
   @Override
   public boolean takesValue(String flag) {
     return false;
   }
 
-  /** Returns whether its ranks insist on the world size of its own line. */
+  /** Returns whether the front end's ranks insist on the world size of its own line. */
   boolean fixesWorldSize() {
     return program.getFirst().equals("fabric");
   }
@@ -66,12 +66,12 @@ record FrontEndLine(List<String> program, CommandSpec run, Map<String, String> e
             .ask(request, program.toArray(String[]::new));
     var added = new HashMap<String, String>();
     answer.get("environment").forEachEntry((name, value) -> added.put(name, value.asText()));
-    var theirs = new HashMap<>(environment);
-    theirs.putAll(added);
+    var launcherEnvironment = new HashMap<>(environment);
+    launcherEnvironment.putAll(added);
     var launcher =
         answer.get("launcher").asText().equals("accelerate")
-            ? new AccelerateLine(theirs)
-            : new TorchrunLine(run, theirs);
+            ? new AccelerateLine(launcherEnvironment)
+            : new TorchrunLine(run, launcherEnvironment);
     var words = answer.get("words").valueStream().map(word -> word.asText()).toList();
     var launch =
         launcher.read(new Request(words, request.python(), request.ranks(), request.managed()));
@@ -89,7 +89,7 @@ record FrontEndLine(List<String> program, CommandSpec run, Map<String, String> e
     return program.getFirst().equals("tune") && !words.isEmpty() && !Flag.is(words.getFirst());
   }
 
-  /** Otherwise the front end has only counted this machine's GPUs. */
+  /** Returns whether the user set the number of ranks, which otherwise is this machine's GPUs. */
   private boolean namesRanks(List<String> words) {
     return environment.containsKey("NPROC_PER_NODE")
         || words.stream().anyMatch(word -> word.matches("--(nproc|num[-_]processes).*"));

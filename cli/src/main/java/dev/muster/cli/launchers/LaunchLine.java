@@ -14,14 +14,14 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
 
 /**
- * Rewrites a line of {@code muster run} that holds another launcher's. That launcher is either the
+ * Rewrites a line of {@code muster run} that holds another launcher's line. That launcher is either the
  * command ({@code muster run deepspeed --num_gpus 2 train.py}), or its flags stand among Muster's
  * ({@code muster run --num_gpus 2 train.py}). Where both set a flag, Muster's own wins.
  */
 public final class LaunchLine {
   private static final String WORKERS = "--workers";
   private static final Set<String> MODULE = Set.of("-m", Launch.MODULE);
-  private static final Set<String> OF_SCRIPT = Set.of("--deepspeed", "--deepspeed-config");
+  private static final Set<String> SCRIPT_FLAGS = Set.of("--deepspeed", "--deepspeed-config");
 
   private final CommandSpec run;
   private final Map<String, String> environment;
@@ -48,8 +48,8 @@ public final class LaunchLine {
   /**
    * Returns the line with Muster's own flags only. A line without a launcher stays as it is.
    *
-   * @param words what follows {@code muster run}
-   * @throws UserError if the launcher's line is wrong, or asks for what Muster cannot do
+   * @param words the words after {@code muster run}
+   * @throws UserError if the launcher's line is wrong, or asks for an unsupported feature
    */
   public List<String> translate(List<String> words) {
     var own = new ArrayList<Flag>();
@@ -93,9 +93,9 @@ public final class LaunchLine {
             ? Interpreter.of(null, environment)
             : environment.getOrDefault("PYTHON_EXEC", command.getFirst());
     var others = perNode(own).stream().filter(flag -> !MODULE.contains(flag.name())).toList();
-    var theirs = command.subList(name + 1, command.size());
+    var launcherWords = command.subList(name + 1, command.size());
     return TorchrunLine.ofModule(command.get(name), run, environment)
-        .map(launcher -> rewritten(launcher, interpreter, others, theirs));
+        .map(launcher -> rewritten(launcher, interpreter, others, launcherWords));
   }
 
   /** A user who asks for a single rank in all gets one copy of any launcher. */
@@ -117,7 +117,7 @@ public final class LaunchLine {
   }
 
   private Optional<Launcher> markedBy(String word) {
-    if (OF_SCRIPT.contains(Flag.name(word))) {
+    if (SCRIPT_FLAGS.contains(Flag.name(word))) {
       throw UserError.usage(
           word.split("=")[0]
               + " is an argument of the script, so put it after the script's name: muster run"
@@ -135,14 +135,14 @@ public final class LaunchLine {
         && command.subList(1, program.size()).equals(program.subList(1, program.size()));
   }
 
-  /** The launcher is the command. */
+  /** Rewrites a line in which the launcher is the command. */
   private List<String> nested(Launcher launcher, List<Flag> own, List<String> command) {
-    var theirs = command.subList(launcher.program().size(), command.size());
+    var launcherWords = command.subList(launcher.program().size(), command.size());
     var python = Interpreter.of(command.getFirst(), environment);
-    return rewritten(launcher, python, perNode(own), theirs);
+    return rewritten(launcher, python, perNode(own), launcherWords);
   }
 
-  /** One copy of a launcher per node leaves the number of ranks to it. */
+  /** Drops the flags that ask for one copy of the launcher per node, since it sets the ranks. */
   private static List<Flag> perNode(List<Flag> own) {
     var counts = Set.of(Launch.RANKS, WORKERS);
     return own.stream()
@@ -151,10 +151,10 @@ public final class LaunchLine {
         .toList();
   }
 
-  /** The launcher's flags stand among Muster's. */
+  /** Rewrites a line in which the launcher's flags stand among Muster's. */
   private List<String> mixed(Launcher launcher, List<String> words) {
     var own = new ArrayList<Flag>();
-    var theirs = new ArrayList<String>();
+    var launcherWords = new ArrayList<String>();
     int next = 0;
     while (next < words.size() && (isOwn(words.get(next)) || Flag.is(words.get(next)))) {
       var word = words.get(next);
@@ -164,7 +164,7 @@ public final class LaunchLine {
         own.add(flag);
       } else {
         flag = Flag.at(words, next, launcher.takesValue(Flag.name(word)));
-        theirs.addAll(flag.words());
+        launcherWords.addAll(flag.words());
       }
       next += flag.words().size();
     }
@@ -172,17 +172,17 @@ public final class LaunchLine {
       return List.of("--help");
     }
     boolean delimiter = next < words.size() && words.get(next).equals("--");
-    theirs.addAll(words.subList(delimiter ? next + 1 : next, words.size()));
-    return rewritten(launcher, Interpreter.of(null, environment), own, theirs);
+    launcherWords.addAll(words.subList(delimiter ? next + 1 : next, words.size()));
+    return rewritten(launcher, Interpreter.of(null, environment), own, launcherWords);
   }
 
   private List<String> rewritten(
-      Launcher launcher, String python, List<Flag> own, List<String> theirs) {
+      Launcher launcher, String python, List<Flag> own, List<String> launcherWords) {
     var count = find(own, Launch.RANKS).or(() -> find(own, WORKERS));
     int ranks =
         count.map(Flag::value).filter(n -> n.matches("\\d{1,6}")).map(Integer::parseInt).orElse(0);
     boolean managed = find(own, "--elastic", "--managed").isPresent();
-    var launch = launcher.read(new Launcher.Request(theirs, python, ranks, managed));
+    var launch = launcher.read(new Launcher.Request(launcherWords, python, ranks, managed));
     if (find(own, Launch.HOSTS, "--hostfile").isPresent()) {
       leaveRanksToHosts(launch, launcher);
     }
@@ -238,12 +238,12 @@ public final class LaunchLine {
     if (count.name().equals(WORKERS) && !oneNode) {
       return;
     }
-    var theirs = launch.flags.remove(Launch.RANKS);
-    if (launch.ranksTyped && !theirs.equals(count.value())) {
+    var launcherRanks = launch.flags.remove(Launch.RANKS);
+    if (launch.ranksTyped && !launcherRanks.equals(count.value())) {
       throw UserError.usage(
           "%s %s contradicts the line of %s, which starts %s per node; leave out %1$s"
               .formatted(
-                  count.name(), count.value(), String.join(" ", launcher.program()), theirs));
+                  count.name(), count.value(), String.join(" ", launcher.program()), launcherRanks));
     }
   }
 

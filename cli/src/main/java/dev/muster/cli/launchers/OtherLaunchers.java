@@ -4,7 +4,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 
-/** Recognizes launchers whose lines Muster cannot read. As a rank, each would start all ranks. */
+/** Recognizes launchers whose lines Muster cannot read. Run as a rank, each would start all ranks. */
 final class OtherLaunchers {
   /** Each is a program, or a module of {@code python -m}, with the subcommand that launches. */
   private static final Set<String> NAMES =
@@ -23,7 +23,7 @@ final class OtherLaunchers {
           "mpirun",
           "srun",
           "torchx run",
-          // Muster reads these only if no option of Python or other program stands before them.
+          // Muster reads these launchers only if no Python option or other program precedes them.
           "accelerate launch",
           "accelerate-launch",
           "accelerate.commands.launch",

@@ -110,7 +110,7 @@ final class TorchrunLine implements Launcher {
     return run.findOption(fullName(flag));
   }
 
-  /** Returns the name itself if torchrun has that flag, or else the only one that begins so. */
+  /** Returns the name itself if torchrun has that flag, or else the only flag with that prefix. */
   private String fullName(String flag) {
     var names =
         run.options().stream()

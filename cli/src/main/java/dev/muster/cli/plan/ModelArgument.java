@@ -19,7 +19,7 @@ import java.util.function.Consumer;
 
 /** Finds the model that {@code --model} names: a config.json, a model's folder, or a known name. */
 public final class ModelArgument {
-  /** Files with tens of thousands of labels or quantized modules have a few MiB. */
+  /** The names of files of weights, which users may pass in place of a config.json. */
   private static final String WEIGHTS = "(?i).*\\.(safetensors|bin|pt|pth|ckpt|gguf|onnx)";
 
   private final Map<String, String> environment;
@@ -27,7 +27,7 @@ public final class ModelArgument {
   private final Duration limit;
 
   /**
-   * Counts with the interpreter that scripts are started with.
+   * Counts parameters with the interpreter that scripts are started with.
    *
    * @param home Muster's installation folder; null if unknown
    * @param limit how long transformers may take
@@ -38,7 +38,7 @@ public final class ModelArgument {
     this.limit = limit;
   }
 
-  /** Returns one for this process. */
+  /** Returns an instance with this process's environment. */
   public static ModelArgument standard() {
     return new ModelArgument(
         System.getenv(), System.getProperty("muster.home"), Duration.ofMinutes(1));
@@ -47,8 +47,8 @@ public final class ModelArgument {
   /**
    * Returns the model.
    *
-   * @param notes gets what was assumed or left out
-   * @throws IllegalArgumentException the model is unknown, or its file is wrong; says why
+   * @param notes gets a line for each assumption or omission
+   * @throws IllegalArgumentException the model is unknown, or its file is wrong
    */
   public TransformerSpec read(String model, Consumer<String> notes) {
     var path = Path.of(model);

@@ -17,9 +17,9 @@ import java.util.function.Consumer;
 final class AgentService extends Service {
   private static final long ORPHANS_NS = TimeUnit.SECONDS.toNanos(5);
   private static final long FRESH_NS = TimeUnit.SECONDS.toNanos(10);
-  private static final long UNASKED_NS = TimeUnit.SECONDS.toNanos(3);
+  private static final long GRACE_NS = TimeUnit.SECONDS.toNanos(3);
 
-  /** A broken invariant, SIGABRT, SIGKILL and SIGSEGV: no run ends with one of these. */
+  /** A broken invariant, SIGABRT, SIGKILL and SIGSEGV: no run ends with these exit codes. */
   private static final Set<Integer> CRASHES = Set.of(70, 134, 137, 139);
 
   private final RunFolder folder;
@@ -45,9 +45,9 @@ final class AgentService extends Service {
   }
 
   /**
-   * Returns whether an agent that has exited has died. An agent that exits with the outcome of a
-   * failed run has not died. An agent that is shown has its outcome in a folder of its own, so only
-   * its exit value can tell.
+   * Returns whether the agent's exit was a crash. An exit with the outcome of a failed run is no
+   * crash. An agent that prints to this console has its outcome in a folder of its own, so only its
+   * exit value counts.
    */
   private boolean needsRestart() {
     return isShown()
@@ -73,7 +73,7 @@ final class AgentService extends Service {
 
   /**
    * Restarts an agent that has died, and notices one that has ended for good. If the run folder
-   * fails, only the agent is given up, so that its node can leave a named run in order.
+   * fails, only the agent stays down, so that its node can leave a named run cleanly.
    */
   void supervise(boolean wanted, Consumer<String> say) {
     if (gone || alive()) {
@@ -96,27 +96,27 @@ final class AgentService extends Service {
     return "agent %s %s: ".formatted(node, death());
   }
 
-  /** Returns whether it has ended and will not be restarted. */
+  /** Returns whether the agent has ended and will not be restarted. */
   boolean gone() {
     return gone;
   }
 
-  /** Returns whether it has left in order, as after a signal to it. */
+  /** Returns whether the agent has left cleanly, as after a signal. */
   boolean hasLeft() {
     return !alive() && exitValue() == 0;
   }
 
-  /** Returns whether it was restarted so recently that it may not have reached a master. */
+  /** Returns whether the agent was restarted so recently that it may not have reached a master. */
   boolean isFreshSuccessor() {
     return restartedNs != null && System.nanoTime() - restartedNs < FRESH_NS;
   }
 
-  /** Returns why it has ended, if the run is over or the master has rejected this node. */
+  /** Returns why the agent has ended, if the run is over or the master has rejected this node. */
   Optional<NodeOutcome> outcome() {
     return outcome;
   }
 
-  /** Has it ask the master to let this node go. A second signal would end it at once. */
+  /** Signals the agent to drain this node. A second signal would end the agent at once. */
   void askToLeave() {
     if (!asked) {
       asked = true;
@@ -125,13 +125,13 @@ final class AgentService extends Service {
   }
 
   /**
-   * Waits for it to end, and then kills it; its warden kills its workers.
+   * Waits for the agent to end, and kills it after the wait; its warden then kills its workers.
    *
-   * @param asks whether it is asked to leave after a moment, as an agent must be that had not
+   * @param asks whether to ask the agent to leave after a moment, which is needed if it had not
    *     reached a master when the run ended
    */
   void end(long patienceNs, boolean asks, Consumer<String> say) throws InterruptedException {
-    if (asks && patienceNs > 0 && !await(UNASKED_NS)) {
+    if (asks && patienceNs > 0 && !await(GRACE_NS)) {
       askToLeave();
     }
     if (await(patienceNs)) {
@@ -140,7 +140,7 @@ final class AgentService extends Service {
     if (patienceNs > 0 && LastSnapshot.isBeingWritten(folder, node)) {
       say.accept("node " + node + " is still writing its last snapshot to the checkpoints");
       do {
-        if (await(UNASKED_NS)) {
+        if (await(GRACE_NS)) {
           return;
         }
       } while (LastSnapshot.isBeingWritten(folder, node));
@@ -150,7 +150,7 @@ final class AgentService extends Service {
     endOrphans(orphans);
   }
 
-  /** The warden of a killed agent kills its workers; what is left after a moment is killed here. */
+  /** The warden of a killed agent kills its workers; this kills any that remain after a moment. */
   static void endOrphans(List<ProcessHandle> orphans) throws InterruptedException {
     long sinceNs = System.nanoTime();
     while (orphans.stream().anyMatch(ProcessHandle::isAlive)

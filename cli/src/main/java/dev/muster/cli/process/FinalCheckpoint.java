@@ -41,20 +41,20 @@ final class FinalCheckpoint {
     this.place = settings.folder().isEmpty() ? folder.checkpoints().toString() : settings.folder();
   }
 
-  /** Returns the verified result, after deleting what a run that has succeeded does not need. */
+  /** Returns the verified result, after deleting the files that a successful run does not need. */
   Result conclude(Result written) throws IOException {
     var result = verify(written);
     if (result.state() == RunState.SUCCEEDED && folder.isDefaultForCheckpoints(settings.folder())) {
       deleteLoggerNotes();
       // A result in doubt may have to be rewound.
       if (settings.keepLast() == DEFAULT_KEEP_LAST && result.inDoubt().isEmpty()) {
-        deleteOthers(result.checkpointStep());
+        deleteOlderCheckpoints(result.checkpointStep());
       }
     }
     return result;
   }
 
-  /** Only a recovery reads them. */
+  /** Only a recovery reads the loggers' notes. */
   private void deleteLoggerNotes() {
     try {
       LeftoverSnapshots.delete(folder.root().resolve(LOGGER_NOTES), _ -> true);
@@ -64,7 +64,7 @@ final class FinalCheckpoint {
     }
   }
 
-  private void deleteOthers(long promised) {
+  private void deleteOlderCheckpoints(long promised) {
     try {
       var storage = Storages.open(place);
       storage.removeUncommitted(Long.MAX_VALUE);
@@ -82,7 +82,7 @@ final class FinalCheckpoint {
     }
   }
 
-  /** The result as it is, or as a failure without that checkpoint, also in {@code result.json}. */
+  /** Returns the result, or writes and returns a failure if the final checkpoint is missing. */
   private Result verify(Result result) throws IOException {
     boolean isFinal = result.checkpointStep() > 0 && result.checkpointStep() >= result.steps();
     boolean promised = managed && isFinal && result.state() == RunState.SUCCEEDED;

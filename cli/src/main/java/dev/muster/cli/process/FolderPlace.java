@@ -26,7 +26,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 
 /**
- * The place of the node that has the run's folder, and its only master for good. The run cannot
+ * The place of the node that has the run's folder, and always runs its only master. The run cannot
  * continue without this node, and {@code --resume} finds all that it needs in the folder.
  */
 public final class FolderPlace implements RunPlace {
@@ -37,10 +37,10 @@ public final class FolderPlace implements RunPlace {
   /** Agents also exit a moment before the result is written. */
   private static final long DESERTED_NS = TimeUnit.SECONDS.toNanos(1);
 
-  /** An agent of an earlier command that has stayed for so long has found the new master. */
-  private static final long FORMER_NS = TimeUnit.SECONDS.toNanos(60);
+  /** An agent of an earlier command that has stayed this long has found the new master. */
+  private static final long ADOPTED_AFTER_NS = TimeUnit.SECONDS.toNanos(60);
 
-  /** What the command does once the master accepts agents, before the run is shown. */
+  /** The command's action once the master accepts agents, before the run is shown. */
   public interface Opening {
     /** Gets the master's address. */
     void at(MasterFile master) throws IOException;
@@ -51,7 +51,7 @@ public final class FolderPlace implements RunPlace {
    *
    * @param host where the master listens
    * @param port 0 for any
-   * @param agents how many run here
+   * @param agents the number of agents on this node
    */
   public record Crew(ServiceCommands commands, String host, int port, int agents) {}
 
@@ -67,15 +67,15 @@ public final class FolderPlace implements RunPlace {
   private final long startedNs = System.nanoTime();
   private MasterFile listening; // null until the first master accepts agents
   private long copiedNs = startedNs - COPY_NS;
-  private Long agentsGoneNs; // null: some are there
+  private Long agentsGoneNs; // null: an agent remains
   private boolean deserted;
   private boolean folderLost;
 
   /**
-   * Starts nothing yet. What earlier commands have shown of the run is not shown again.
+   * Starts nothing yet. Output that earlier commands have shown is not shown again.
    *
    * @param choice which of the ranks' output is shown
-   * @param attempts where that output is found as well
+   * @param attempts the folders in which that output is linked as torchrun has it
    */
   public FolderPlace(
       RunFolder folder,
@@ -95,7 +95,7 @@ public final class FolderPlace implements RunPlace {
     this.unstarted =
         new ArrayList<>(
             IntStream.range(0, crew.agents()).mapToObj(i -> new NodeId("n" + i)).toList());
-    // Such agents need the master's certificates first, or would try the port of a former master.
+    // Waiting agents need the master's certificates first, or would try a former master's port.
     this.agentsWait = !OwnAddress.isLoopback(crew.host()) || Files.exists(folder.master());
     this.display = new RunDisplay(folder, console.screen(), job.worker(), choice, attempts);
     display.skipOld();
@@ -166,7 +166,7 @@ public final class FolderPlace implements RunPlace {
             () ->
                 crew.commands().agent(folder, node, slots, host(), listening == null ? 0 : port()),
             folder.agentLog(node));
-      } else if (System.nanoTime() - startedNs > FORMER_NS) {
+      } else if (System.nanoTime() - startedNs > ADOPTED_AFTER_NS) {
         unstarted.remove(node);
       }
     }
@@ -184,7 +184,7 @@ public final class FolderPlace implements RunPlace {
     return MasterFate.RESTART;
   }
 
-  /** A living master repairs the run folder itself. False: it is gone for good. */
+  /** A living master repairs the run folder itself. Returns false if it cannot be recreated. */
   private boolean restoreFolder() {
     if (copies.missing().isEmpty()) {
       return true;
@@ -210,7 +210,7 @@ public final class FolderPlace implements RunPlace {
     if (result == null || listening == null) {
       return Optional.empty();
     }
-    processes.awaitExit(); // The last words of the workers are in their logs then.
+    processes.awaitExit(); // The workers' last output is then in their logs.
     boolean managed = job.worker().managed();
     if (!processes.agents().isEmpty()) { // Otherwise this host need not see the checkpoints.
       result = new FinalCheckpoint(folder, job.checkpoint(), managed).conclude(result);
@@ -248,7 +248,7 @@ public final class FolderPlace implements RunPlace {
     return listening != null;
   }
 
-  /** The master knows what managed workers leave in memory, and says so in its result. */
+  /** The master's result already reports the snapshots that managed workers leave in memory. */
   @Override
   public OptionalLong cleanUp(Outcome outcome) throws IOException {
     if (!NodeProcesses.livingAgents(folder).isEmpty()) {

@@ -14,7 +14,7 @@ import java.util.List;
 import java.util.Objects;
 
 /**
- * What a rewind changes in the folder of a run without a name. The next master has no journal, so
+ * Applies a rewind to the folder of a run without a name. The next master has no journal, so
  * it takes the generation from {@code progress.json} and the checkpoints from the storage.
  */
 public final class FolderRewind {

@@ -16,7 +16,7 @@ import java.util.OptionalLong;
 
 /**
  * The place of a node that joins the first node of its run by an address: a node without a master.
- * Its agent shows the ranks' output itself, and its exit code is the command's. Only the agent
+ * Its agent shows the ranks' output, and the agent's exit code is the command's. Only the agent
  * learns the run's name and folder, so this place has a temporary folder for the node's line.
  */
 public final class JoinedPlace implements RunPlace {

@@ -21,21 +21,21 @@ import java.util.Set;
 import java.util.function.Predicate;
 
 /**
- * What the memory of this machine still holds of a run whose agents are gone: they take their
- * snapshots along unless storage lacks what is in them, or they were killed. It goes to the run's
- * folder, where a resumed run finds it, and memory is free again; what is too large for that, or
- * finds no room, stays where it is.
+ * The snapshots that remain in this host's memory after a run's agents are gone. An agent deletes
+ * its snapshots unless the storage lacks their state, or the agent was killed. Remaining snapshots
+ * move to the run folder, where a resumed run finds them, and the memory is freed. Snapshots that
+ * are too large to move, or find no room on disk, stay in memory.
  */
 public final class LeftoverSnapshots {
-  /** The most that is moved: it takes a second or two, and a user who kills a run is waiting. */
-  private static final long SOON_BYTES = 2L << 30;
+  /** Moving this much takes a second or two, for which a user who kills a run has to wait. */
+  private static final long MOVED_BYTES_MAX = 2L << 30;
 
   private LeftoverSnapshots() {}
 
-  /** The newest step that is whole; empty: nothing is left. */
+  /** Moves the snapshots to the run folder, and returns the newest step that has all shards. */
   static OptionalLong keep(RunFolder folder) throws IOException {
-    Map<List<Long>, Set<Integer>> found =
-        new HashMap<>(); // shards by step, generation, their number
+    Map<List<Long>, Set<Integer>> ranksByState =
+        new HashMap<>(); // by step, generation and world size
     for (var shared : folder.sharedOfAllHosts()) {
       for (var memory : ofNodes(shared)) {
         var node = memory.getFileName().toString().substring(SnapshotPlaces.NODE_PREFIX.length());
@@ -43,18 +43,18 @@ public final class LeftoverSnapshots {
         for (var each : census(memory, disk).complete()) {
           var point = each.point();
           var key = List.of(point.step(), point.generation(), (long) point.worldSize());
-          found.computeIfAbsent(key, k -> new HashSet<>()).add(point.rank());
+          ranksByState.computeIfAbsent(key, k -> new HashSet<>()).add(point.rank());
         }
         move(memory, disk);
       }
     }
-    return found.entrySet().stream()
+    return ranksByState.entrySet().stream()
         .filter(state -> state.getValue().size() == state.getKey().getLast())
         .mapToLong(state -> state.getKey().getFirst())
         .max();
   }
 
-  /** Returns a summary with what the agents have saved or kept after the result was written. */
+  /** Returns a summary with the steps that agents have saved or kept after the result was written. */
   static List<String> addTo(
       List<String> summary, OptionalLong kept, Result result, RunFolder folder) throws IOException {
     var lines = new ArrayList<>(summary);
@@ -85,17 +85,17 @@ public final class LeftoverSnapshots {
     return marked != null && marked.length > 0;
   }
 
-  /** Deletes what the predicate chooses of a folder's tree, which need not exist. */
-  public static void delete(Path folder, Predicate<Path> goes) throws IOException {
+  /** Deletes the paths that the predicate chooses in a folder's tree, which need not exist. */
+  public static void delete(Path folder, Predicate<Path> isDeleted) throws IOException {
     if (!Files.isDirectory(folder)) {
       return;
     }
     try (var paths = Files.walk(folder)) {
-      for (var path : paths.filter(goes).sorted(Comparator.reverseOrder()).toList()) {
+      for (var path : paths.filter(isDeleted).sorted(Comparator.reverseOrder()).toList()) {
         try {
           Files.deleteIfExists(path);
         } catch (DirectoryNotEmptyException kept) {
-          // of what stays
+          // The folder has files that stay.
         }
       }
     }
@@ -129,10 +129,10 @@ public final class LeftoverSnapshots {
     }
   }
 
-  /** By the program that leaves holes out: most of such a file is not there. */
+  /** Uses {@code mv}, which keeps the holes of these mostly sparse files. */
   private static void move(Path memory, Path disk) throws IOException {
     long bytes = census(memory, disk).complete().stream().mapToLong(s -> s.bytes()).sum();
-    if (bytes > SOON_BYTES) {
+    if (bytes > MOVED_BYTES_MAX) {
       return;
     }
     Files.createDirectories(disk);
@@ -140,7 +140,7 @@ public final class LeftoverSnapshots {
       for (var file : files) {
         var target = disk.resolve(file.getFileName());
         if (Programs.output(List.of("mv", "--", file.toString(), target.toString())).isEmpty()) {
-          Files.deleteIfExists(target); // half of it
+          Files.deleteIfExists(target); // a partial copy
           return;
         }
       }

@@ -9,8 +9,8 @@ import java.util.Optional;
 import java.util.OptionalLong;
 
 /**
- * The place of {@code muster master}: a node without ranks. Its master shows the run itself, and
- * its exit code is the command's.
+ * The place of {@code muster master}: a node without ranks. Its master shows the run, and the
+ * master's exit code is the command's.
  */
 public final class MasterPlace implements RunPlace {
   private final RunFolder folder;
@@ -47,7 +47,7 @@ public final class MasterPlace implements RunPlace {
     }
   }
 
-  /** A master that could not begin, has refused the run or was left alone has said why. */
+  /** A master that could not begin, has refused the run or was left alone has printed why. */
   @Override
   public MasterFate fateOf(MasterService master, Phase phase) throws IOException {
     isOver =

@@ -15,7 +15,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.util.List;
 
-/** The seat that a node holds in one round, and what its master last wrote. One thread. */
+/** The seat that a node holds in one round, and its master's last status. Not thread-safe. */
 final class MasterSeat {
   private final RunFolder folder;
   private final long round;
@@ -52,7 +52,7 @@ final class MasterSeat {
     return round == wantedRound && seat.equals(wantedSeat);
   }
 
-  /** Reads what the master has written. */
+  /** Reads the master's status, progress and console address. */
   void read(MasterService master) throws IOException {
     hasLeader =
         master.alive()
@@ -84,7 +84,7 @@ final class MasterSeat {
     return journalLost ? MasterFate.AWAIT : MasterFate.RESTART;
   }
 
-  /** Returns what the other nodes are to know about this one. */
+  /** Returns the status that this node announces to the other nodes. */
   NodeStatus status(Phase phase, Outcome outcome, boolean over) {
     boolean ending = over || hasLeader && progress.state() == RunState.DRAINING;
     return new NodeStatus(

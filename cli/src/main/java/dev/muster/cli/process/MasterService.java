@@ -20,10 +20,10 @@ final class MasterService extends Service {
 
   /**
    * Replaces a master that has died. The workers train on under their lease, and the next master
-   * takes them over. Does not wait for it, as a signal may come meanwhile; one that does not come
-   * up has died as well.
+   * takes them over. Does not wait for the new master, as a signal may come meanwhile; a master
+   * that fails to start counts as another death.
    *
-   * @return false if it has died too often
+   * @return false if the master has died too often
    */
   boolean restart(Consumer<String> say) throws IOException {
     if (!takeRestart()) {
@@ -41,7 +41,7 @@ final class MasterService extends Service {
   /**
    * Asks that the whole run saves its step and ends; the result comes in {@code result.json}.
    *
-   * @param signal by which the ranks of a plain command are asked to end; 0: as always
+   * @param signal the signal that asks the ranks of an unmanaged command to end; 0: the default
    */
   void stopRun(int signal) {
     stop = signal == 0 ? "stop" : "stop " + signal;
@@ -58,7 +58,7 @@ final class MasterService extends Service {
   }
 
   /**
-   * Asks one of several masters to exit and leave the run to others; a leader hands over first. The
+   * Asks one of several masters to exit and leave the run to the other masters; a leader hands over first. The
    * master of {@code muster master} takes the end of its input for the death of that command.
    */
   void dismiss() {

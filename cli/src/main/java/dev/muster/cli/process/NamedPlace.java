@@ -28,8 +28,8 @@ import java.util.function.Consumer;
 import java.util.stream.Stream;
 
 /**
- * The place of a node that meets the others at the run's checkpoint location. It has one agent, and
- * its master comes and goes with a seat, as the {@link Rendezvous} says.
+ * The place of a node that meets the other nodes at the run's checkpoint location. It has one agent, and
+ * its master comes and goes with a seat, as the {@link Rendezvous} decides.
  */
 public final class NamedPlace implements RunPlace {
   /** How long a node that knows of the run's end waits for storage to record it. */
@@ -42,11 +42,11 @@ public final class NamedPlace implements RunPlace {
   private final Consumer<RunFolder> joined;
   private FolderWatch watch;
   private Membership membership; // null before the node has its place in the run
-  private boolean started; // the agent
+  private boolean agentStarted;
   private MasterSeat seat; // null: this node holds no seat
-  private MasterAddresses written;
+  private MasterAddresses writtenAddresses;
   private boolean troubleShown;
-  private Outcome outcome; // of this node's master
+  private Outcome outcome; // the outcome that this node's master has reached
   private Long endedNs; // when this node learned that the run has ended; null before
 
   /**
@@ -86,14 +86,14 @@ public final class NamedPlace implements RunPlace {
       return;
     }
     membership = rendezvous.membership().orElse(membership);
-    if (!started) {
+    if (!agentStarted) {
       files.prepare(membership.record());
       files.noteBeginning(membership.record(), rendezvous.store());
       console.open(membership, rendezvous.own());
       watch = new FolderWatch(files.nodes());
       follow(processes);
       processes.startAgent(files.node(), this::prepareAgent, folder.agentLog(files.node()));
-      started = true;
+      agentStarted = true;
       joined.accept(folder);
     }
     console.follow(membership);
@@ -139,16 +139,16 @@ public final class NamedPlace implements RunPlace {
       processes.dropMaster();
       seat = null;
     }
-    if (membership.seat().isEmpty() && addresses.equals(written) && !watch.changed(folder.root())) {
+    if (membership.seat().isEmpty() && addresses.equals(writtenAddresses) && !watch.changed(folder.root())) {
       return;
     }
     if (seat == null && Files.notExists(folder.secret())) {
       files.write(membership.record()); // The folder was deleted, and no master here repairs it.
     }
-    boolean due = !addresses.equals(written) || Files.notExists(folder.masterAddresses());
+    boolean due = !addresses.equals(writtenAddresses) || Files.notExists(folder.masterAddresses());
     if (due && Files.isDirectory(folder.root())) {
       addresses.write(folder);
-      written = addresses;
+      writtenAddresses = addresses;
     }
     if (seat == null && !membership.seat().isEmpty()) {
       files.takeSeat(membership.record());
@@ -170,7 +170,7 @@ public final class NamedPlace implements RunPlace {
   /** Processes that run do not need the run folder, but a seat's master has to start. */
   @Override
   public void tolerate(IOException failure) throws IOException {
-    if (!started || seat == null && !membership.seat().isEmpty()) {
+    if (!agentStarted || seat == null && !membership.seat().isEmpty()) {
       throw failure;
     }
     watch.again(folder.root());
@@ -201,7 +201,7 @@ public final class NamedPlace implements RunPlace {
     return isOver(processes) ? unrecorded(told, signal) : Optional.empty();
   }
 
-  /** Returns what the master has told the agent before it exited. */
+  /** Returns the outcome that the master has sent to the agent before the agent exited. */
   private static Optional<NodeOutcome> told(NodeProcesses processes) {
     return processes.agents().stream().findFirst().flatMap(AgentService::outcome);
   }
@@ -221,7 +221,7 @@ public final class NamedPlace implements RunPlace {
     return new Outcome(exitCode, files.node().name(), result);
   }
 
-  /** Waits for the recorded outcome, but exits with what this node knows if none comes. */
+  /** Waits for the recorded outcome, but exits with this node's own outcome if none comes. */
   private Optional<Ending> unrecorded(Optional<NodeOutcome> told, int signal) throws IOException {
     endedNs = endedNs == null ? System.nanoTime() : endedNs;
     if (System.nanoTime() - endedNs < (signal == 0 ? RECORDING_NS : RECORDING_NS / 6)) {
@@ -254,7 +254,7 @@ public final class NamedPlace implements RunPlace {
 
   @Override
   public Optional<Standing> standing(NodeProcesses processes) {
-    if (!started) {
+    if (!agentStarted) {
       return Optional.empty();
     }
     return Optional.of(
@@ -284,7 +284,7 @@ public final class NamedPlace implements RunPlace {
 
   @Override
   public OptionalLong cleanUp(Outcome recorded) throws IOException {
-    if (!started) {
+    if (!agentStarted) {
       return OptionalLong.empty();
     }
     boolean finished = recorded != null && recorded.succeeded();

@@ -17,7 +17,7 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * What a node of a named run prints: always the output of its own ranks, and the run's events and
+ * The output of a node of a named run: always the output of its own ranks, and the run's events and
  * progress while it runs a master. If all nodes print into one log, only one of them shows the run.
  */
 public final class NodeConsole {
@@ -65,7 +65,7 @@ public final class NodeConsole {
     opened.ofOwnRanks(files.node());
     opened.watchWith(new FolderWatch(files.nodes()));
     opened.skipOld();
-    if (speaks(place)) {
+    if (showsRun(place)) {
       header.forEach(screen::line);
     }
     var round = place.record().round();
@@ -76,13 +76,13 @@ public final class NodeConsole {
                 files.node(),
                 opened(place) ? round.reason() : "joining the masters on " + on(round)));
     shown = round;
-    opened.showRun(speaks(place));
+    opened.showRun(showsRun(place));
     console.show(opened);
     display = opened;
   }
 
   void follow(Membership place) {
-    display.showRun(speaks(place));
+    display.showRun(showsRun(place));
     first = place.first();
     var round = place.record().round();
     boolean seated = !place.seat().isEmpty();
@@ -108,7 +108,7 @@ public final class NodeConsole {
     return String.join(", ", names) + (names.size() < round.size() ? " and others" : "");
   }
 
-  private boolean speaks(Membership place) {
+  private boolean showsRun(Membership place) {
     return place.first() || !sharedLog && !place.seat().isEmpty();
   }
 
@@ -117,7 +117,7 @@ public final class NodeConsole {
     console.say(line);
   }
 
-  /** Returns this node's last words about a run that has ended. */
+  /** Returns this node's final lines about a run that has ended. */
   List<String> lastLines(Outcome outcome, int exitCode) throws IOException {
     boolean repeated = sharedLog && display != null && !summarizes(outcome);
     if (repeated) {

@@ -32,12 +32,12 @@ import java.util.UUID;
  * follows from the token and the run's record, so a node may come with an empty disk.
  *
  * @param home {@code runs/NAME}, where users look for the run
- * @param job as this node's line describes it
+ * @param job the job as this node's line describes it
  */
 public record NodeFolder(Path home, RunFolder folder, NodeId node, Settings job, Token token) {
   private static final String BEGAN = "began";
 
-  /** Creates the folder, or clears what an earlier process of this node left that misleads. */
+  /** Creates the folder, or deletes the stale files of an earlier process of this node. */
   void prepare(RunRecord record) throws IOException {
     if (!Files.exists(folder.runId())
         || FilePrivacy.here().tampering(folder.root()).isPresent()
@@ -73,9 +73,9 @@ public record NodeFolder(Path home, RunFolder folder, NodeId node, Settings job,
   }
 
   /**
-   * Tells the ranks whether the run is resumed, and {@code --resume-args} when it began. A node
-   * that was not there at the time knows by that which of the script's checkpoints are the run's
-   * own. It also leaves the note for {@link RendezvousStore#recall}.
+   * Tells the ranks whether the run is resumed, and {@code --resume-args} when it began. By that
+   * time, a node that joins later knows which of the script's checkpoints are the run's own. Also
+   * writes the note for {@link RendezvousStore#recall}.
    */
   void noteBeginning(RunRecord record, RendezvousStore store) throws IOException {
     RunFiles.writeText(new RunFolder(home).signed(), store.place());
@@ -125,7 +125,7 @@ public record NodeFolder(Path home, RunFolder folder, NodeId node, Settings job,
     RunFolder.create(folder.root());
   }
 
-  /** Makes the folder that of a master that has just taken a seat. */
+  /** Prepares the folder for a master that has just taken a seat. */
   void takeSeat(RunRecord record) throws IOException {
     Files.deleteIfExists(folder.journalOfRound(record.round().number()));
     Files.deleteIfExists(folder.result());

@@ -16,7 +16,7 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
-/** The master and the agents of one node, which are restarted when they die. One thread. */
+/** The master and the agents of one node, which are restarted when they die. Not thread-safe. */
 public final class NodeProcesses {
   private static final long EXIT_NS = TimeUnit.SECONDS.toNanos(20);
 
@@ -35,7 +35,7 @@ public final class NodeProcesses {
    *
    * @param restarts restarts allowed for the master, and for each agent, within {@link
    *     RestartLimit#WINDOW_NS}
-   * @param onExit runs on any thread when one of them has ended
+   * @param onExit runs on any thread when one of the processes has ended
    */
   NodeProcesses(RunFolder folder, int restarts, Consumer<String> say, Runnable onExit) {
     this.folder = folder;
@@ -70,7 +70,7 @@ public final class NodeProcesses {
     agents.add(new AgentService(folder, node, command, log, new RestartLimit(restarts), onExit));
   }
 
-  /** Reads the run's result, and otherwise does with a dead master what the place decides. */
+  /** Reads the run's result, and otherwise lets the place decide the fate of a dead master. */
   void superviseMaster(RunPlace place, Phase phase) throws IOException {
     if (master == null || result != null || masterGivenUp) {
       return;

@@ -18,14 +18,14 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * The command of one node of a run, from its arrival to its exit code. It keeps the processes that
- * the node's {@link RunPlace} asks for, and answers signals. One thread.
+ * the node's {@link RunPlace} asks for, and answers signals. Not thread-safe.
  *
  * <p>A signal makes the node's agents leave, and its master stays until then. If no other node
  * stays, the master stops the run instead, which saves the step. A second signal kills the node.
  */
 public final class NodeSupervisor {
   private static final long POLL_NS = TimeUnit.MILLISECONDS.toNanos(20);
-  private static final long CALM_NS = TimeUnit.SECONDS.toNanos(1);
+  private static final long IDLE_POLL_NS = TimeUnit.SECONDS.toNanos(1);
 
   /** A scheduler's signal reaches all nodes within this time. */
   private static final long TOGETHER_NS = TimeUnit.MILLISECONDS.toNanos(400);
@@ -36,10 +36,10 @@ public final class NodeSupervisor {
   private static final long MASTER_EXIT_NS = TimeUnit.SECONDS.toNanos(5);
 
   /**
-   * What the user has asked of the supervisor.
+   * The user's settings for the supervisor.
    *
    * @param managed whether the ranks stop at a step, and not by a signal
-   * @param passedOn signals that the ranks of a plain command hear instead of SIGTERM
+   * @param passedOn signals that the ranks of an unmanaged command receive instead of SIGTERM
    * @param restarts restarts allowed for the master, and for each agent, within five minutes
    */
   public record Terms(boolean managed, Set<Integer> passedOn, int restarts) {}
@@ -49,10 +49,10 @@ public final class NodeSupervisor {
   private final Interrupts interrupts;
   private final Terms terms;
   private final NodeProcesses processes;
-  private final LookPace pace = new LookPace(POLL_NS, CALM_NS, System.nanoTime());
+  private final LookPace pace = new LookPace(POLL_NS, IDLE_POLL_NS, System.nanoTime());
   private Standing standing; // null before the node has joined
   private Phase phase = Phase.PRESENT;
-  private Parting parting; // null unless the node goes before the run has ended
+  private Parting parting; // null unless the node leaves before the run has ended
   private int signal;
   private long leavingNs;
   private boolean everLed;

@@ -16,7 +16,7 @@ final class PublishedFiles {
   private PublishedFiles() {}
 
   /**
-   * Returns the text of a file of this name without them, and without the rest of their sentence.
+   * Returns a file's text without the arguments of reloads and the rest of their sentences.
    */
   static String withoutArguments(String name, String text) {
     var described = name.endsWith(".html") ? IN_HTML : IN_JSON;

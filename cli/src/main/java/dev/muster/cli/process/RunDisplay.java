@@ -20,12 +20,12 @@ import java.util.Queue;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Shows a run: its events, its progress, what its ranks print. A thread of its own does, since a
- * console that takes no more (a pager, Ctrl-S, a slow link) must not hold up the end of a run.
+ * Shows a run: its events, its progress and its ranks' output. The display has its own thread, since
+ * a blocked console (a pager, Ctrl-S, a slow link) must not hold up the end of a run.
  */
 final class RunDisplay {
   private static final long POLL_NS = TimeUnit.MILLISECONDS.toNanos(100);
-  private static final long CALM_NS = TimeUnit.MILLISECONDS.toNanos(500);
+  private static final long IDLE_POLL_NS = TimeUnit.MILLISECONDS.toNanos(500);
   private static final long PLAIN_LINE_NS = TimeUnit.SECONDS.toNanos(5);
   private static final long STUCK_NS = TimeUnit.SECONDS.toNanos(5);
 
@@ -36,7 +36,7 @@ final class RunDisplay {
 
   private final RunFolder folder;
   private final Screen screen;
-  private final boolean reportsSteps; // a plain command does not
+  private final boolean reportsSteps; // false for an unmanaged command
   private final boolean showsOutput;
   private final RunReader reader;
   private final WorkerOutput output;
@@ -48,14 +48,15 @@ final class RunDisplay {
   private final long startedNs = System.nanoTime();
   private final LookPace pace;
   private long plainLineDueNs = startedNs + PLAIN_LINE_NS;
-  private String awaited = ""; // by the start, as last printed
+  private String awaited = ""; // what the start waits for, as last printed
   private boolean closed;
   private OwnRanks ownRanks; // null: the ranks are known from events
   private FolderWatch watch = FolderWatch.none();
   private volatile boolean showsRun = true;
   private final Queue<Withheld> withheld = new ArrayDeque<>();
 
-  private final Queue<String> said = new ArrayDeque<>(); // this and what follows: guarded by this
+  // This object's lock guards all fields below.
+  private final Queue<String> pendingLines = new ArrayDeque<>();
   private List<String> lastWords; // null: more is to come
   private boolean skipsRest;
   private boolean done;
@@ -65,9 +66,9 @@ final class RunDisplay {
   /**
    * Shows nothing before its start.
    *
-   * @param worker what it runs: the output of scripts is shown, that of our own trainers is not
+   * @param worker the job's program: the output of scripts is shown, that of Java trainers is not
    * @param choice which of that output is shown
-   * @param attempts where it is found as well
+   * @param attempts the folders in which that output is linked as torchrun has it
    */
   RunDisplay(
       RunFolder folder,
@@ -87,7 +88,7 @@ final class RunDisplay {
       boolean showsOutput) {
     this.folder = folder;
     this.screen = screen;
-    this.pace = new LookPace(POLL_NS, screen.terminal() ? CALM_NS : 2 * CALM_NS, startedNs);
+    this.pace = new LookPace(POLL_NS, screen.terminal() ? IDLE_POLL_NS : 2 * IDLE_POLL_NS, startedNs);
     this.reportsSteps = worker.managed();
     this.showsOutput = showsOutput;
     this.reader = new RunReader(folder);
@@ -98,7 +99,7 @@ final class RunDisplay {
     this.events = new EventLines(worker.managed(), PeerLoss::in, ZoneId.systemDefault());
   }
 
-  /** Shows events and progress, but not what the ranks print. */
+  /** Shows events and progress, but not the ranks' output. */
   static RunDisplay withoutOutput(RunFolder folder, Screen screen, JobSpec.WorkerSpec worker)
       throws IOException {
     return new RunDisplay(
@@ -121,7 +122,7 @@ final class RunDisplay {
     showsRun = shown;
   }
 
-  /** Before the start: what was shown when the run was followed before is no news. */
+  /** Before the start: skips the events and the output that an earlier command has shown. */
   void skipOld() throws IOException {
     for (var old = reader.newEvents(); !old.isEmpty(); old = reader.newEvents()) {
       old.forEach(output::members);
@@ -134,9 +135,9 @@ final class RunDisplay {
     Thread.ofPlatform().daemon().name("display").start(this::run);
   }
 
-  /** Shows a line of this command; does not wait for it. */
+  /** Shows a line of this command, without waiting for the console. */
   synchronized void say(String line) {
-    said.add(line);
+    pendingLines.add(line);
     notifyAll();
   }
 
@@ -165,7 +166,7 @@ final class RunDisplay {
     end(lines, true);
     long sinceNs = System.nanoTime();
     while (!await(POLL_NS) && System.nanoTime() - sinceNs < STUCK_NS) {
-      // it may take them
+      // The console may still take the lines.
     }
   }
 
@@ -175,7 +176,7 @@ final class RunDisplay {
     notifyAll();
   }
 
-  /** Whether everything was shown, after waiting for it. */
+  /** Waits up to the timeout, and returns whether everything was shown. */
   private synchronized boolean await(long timeoutNs) throws IOException, InterruptedException {
     if (!done) {
       wait(Math.max(1, TimeUnit.NANOSECONDS.toMillis(timeoutNs)));
@@ -186,7 +187,7 @@ final class RunDisplay {
     return done;
   }
 
-  /** For how long the console has taken nothing. */
+  /** Returns for how long the console has been blocked. */
   private synchronized long stuckNs() {
     return System.nanoTime() - aliveNs;
   }
@@ -226,7 +227,7 @@ final class RunDisplay {
 
   private synchronized void pause() {
     try {
-      if (lastWords == null && said.isEmpty()) {
+      if (lastWords == null && pendingLines.isEmpty()) {
         TimeUnit.NANOSECONDS.timedWait(this, pace.pauseNs(System.nanoTime()));
       }
     } catch (InterruptedException e) {
@@ -253,7 +254,7 @@ final class RunDisplay {
     return lastWords;
   }
 
-  /** Returns whether there may be more at once. */
+  /** Shows new events and output, and returns whether more output may be waiting. */
   private boolean show() throws IOException {
     try {
       return showNews();
@@ -295,7 +296,7 @@ final class RunDisplay {
     return more && !closed;
   }
 
-  /** A node that takes over shows the last events too, which the other may not have shown. */
+  /** A node that takes over shows the last events too, which the lost node may have missed. */
   private void showWithheld() {
     if (!showsRun) {
       withheld.removeIf(old -> System.nanoTime() - old.atNs > WITHHELD_NS);
@@ -306,10 +307,10 @@ final class RunDisplay {
   }
 
   private synchronized String next() {
-    return said.poll();
+    return pendingLines.poll();
   }
 
-  /** The run is worth more than its console: it goes on, and its output is in files. */
+  /** A closed console does not stop the run, whose output is also in files. */
   private void noticeClosed() {
     if (!closed && screen.closed()) {
       closed = true;
@@ -338,7 +339,7 @@ final class RunDisplay {
     }
   }
 
-  /** A log says once what a start waits for, however long that takes. */
+  /** A log shows only once what a start waits for, however long that takes. */
   private boolean isNews(Progress progress) {
     if (ProgressLine.starting(progress) && progress.workers() > 0) {
       return false; // the group's own line has been printed

@@ -14,9 +14,9 @@ import java.util.OptionalLong;
  */
 public interface RunPlace {
   /**
-   * How the node stands in its run.
+   * The node's status in its run.
    *
-   * @param led whether a master has led the run, so that a signal finds something to stop
+   * @param led whether a master has led the run, so that a signal has a run to stop
    * @param over whether the node knows that the run has ended
    * @param deserted whether the node has no agent left, and therefore leaves
    * @param othersStay whether the run continues without this node
@@ -32,7 +32,7 @@ public interface RunPlace {
    */
   record Ending(int exitCode, Outcome outcome, List<String> lines) {}
 
-  /** Why a node goes before the run has ended. */
+  /** Why a node leaves before the run has ended. */
   enum Parting {
     BEFORE_START,
     LEFT,
@@ -40,7 +40,7 @@ public interface RunPlace {
     KILLED
   }
 
-  /** What follows when the node's master has exited without a result. */
+  /** The supervisor's response when the node's master has exited without a result. */
   enum MasterFate {
     RESTART,
     /** The place will replace the master, or end the command. */
@@ -51,13 +51,13 @@ public interface RunPlace {
   /** Returns the node's run folder. */
   RunFolder folder();
 
-  /** Returns what messages call this node. */
+  /** Returns this node's name for messages. */
   String name();
 
   /** Begins to look for the run. The action may run on any thread, whenever there is news. */
   default void enter(Runnable wake) {}
 
-  /** Starts the processes that are due, and ends those that have lost their task. */
+  /** Starts the processes that are due, and ends the processes that are not needed any more. */
   void arrange(NodeProcesses processes) throws IOException, InterruptedException;
 
   /**
@@ -77,16 +77,16 @@ public interface RunPlace {
   /**
    * Returns how the command ends, once the run has ended.
    *
-   * @param signal the first that the command has got; 0 for none
+   * @param signal the first signal that the command has got; 0 for none
    * @throws UserError if the run refuses this node
    */
   Optional<Ending> ending(NodeProcesses processes, Phase phase, int signal)
       throws IOException, InterruptedException;
 
-  /** Returns how the node stands; empty until it has joined the run. */
+  /** Returns the node's status; empty until it has joined the run. */
   Optional<Standing> standing(NodeProcesses processes) throws IOException;
 
-  /** Tells other nodes how this one stands, and returns whether news are expected soon. */
+  /** Reports this node's status to the others, and returns whether a change is expected soon. */
   default boolean report(NodeProcesses processes, Phase phase) {
     return false;
   }
@@ -109,6 +109,6 @@ public interface RunPlace {
     return OptionalLong.empty();
   }
 
-  /** Returns the last lines of a node that goes before the run has ended. */
+  /** Returns the last lines of a node that leaves before the run has ended. */
   List<String> farewell(Parting parting, NodeProcesses processes, OptionalLong kept);
 }

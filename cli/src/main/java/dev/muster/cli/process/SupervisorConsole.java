@@ -53,7 +53,7 @@ public final class SupervisorConsole {
   }
 
   /**
-   * Prints what the ranks have left and then these lines. A signal meanwhile skips to the lines.
+   * Prints the ranks' remaining output and then these lines. A signal skips to the lines.
    *
    * @param hurried gives up on a console that is stuck
    */

@@ -5,7 +5,7 @@ import dev.muster.os.ProcessExit;
 import java.util.concurrent.locks.LockSupport;
 
 /**
- * Ends the agent of a named run when its {@code muster run} is killed. Without it the agent would
+ * Ends the agent of a named run when its {@code muster run} is killed. Without that command the agent would
  * never learn of new masters, and would block the node's name when the line is run again. Standard
  * input cannot show this, because it belongs to the ranks.
  */

@@ -22,7 +22,7 @@ import javax.crypto.spec.PBEKeySpec;
  */
 public record BucketToken(SmallFiles files) {
   /** The secret of a self-hosted store may be a password, which a reader could try to guess. */
-  private static final int ROUNDS = 210_000;
+  private static final int PBKDF2_ITERATIONS = 210_000;
 
   /** Stores the token, unless it is there for this credential. */
   public void keep(Token token) throws IOException {
@@ -53,7 +53,7 @@ public record BucketToken(SmallFiles files) {
 
   private static Sealing sealing(Credential credential, String salt) {
     var password = credential.secret().toCharArray();
-    var spec = new PBEKeySpec(password, salt.getBytes(UTF_8), ROUNDS, Secret.BYTES * Byte.SIZE);
+    var spec = new PBEKeySpec(password, salt.getBytes(UTF_8), PBKDF2_ITERATIONS, Secret.BYTES * Byte.SIZE);
     try {
       var key = SecretKeyFactory.getInstance("PBKDF2WithHmacSHA512").generateSecret(spec);
       return new Sealing(Secret.of(key.getEncoded()));

@@ -20,7 +20,7 @@ import java.util.stream.Collectors;
  * environment and the paths of interpreters may differ between nodes and attempts. Pure.
  */
 public final class JobIdentity {
-  private static final Set<String> OF_THE_LAUNCH =
+  private static final Set<String> LAUNCH_SETTINGS =
       Set.of(
           ScriptStart.PRELOAD,
           ScriptStart.MACROS,
@@ -41,7 +41,7 @@ public final class JobIdentity {
     worker
         .settings()
         .forEach((key, value) -> {
-          if (!OF_THE_LAUNCH.contains(key)) {
+          if (!LAUNCH_SETTINGS.contains(key)) {
             identity.put(SETTINGS + key, value);
           }
         });
@@ -79,13 +79,13 @@ public final class JobIdentity {
   /**
    * How a line's job differs from that of its run.
    *
-   * @param text in words
+   * @param text the change in words
    * @param isOfArguments the program is the same, and gets other arguments
    */
   public record Change(String text, boolean isOfArguments) {}
 
   /**
-   * Returns the change, if the run could continue with it; nothing for the same job, and for one
+   * Returns the change, if the run could continue with it; nothing for the same job, and for a job
    * with another seed, mode, mesh or order of the data.
    */
   public static Optional<Change> change(Map<String, String> stored, JobSpec line) {

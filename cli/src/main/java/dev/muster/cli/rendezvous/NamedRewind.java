@@ -16,14 +16,14 @@ import java.util.Set;
 import java.util.UUID;
 
 /**
- * What a rewind changes in the rendezvous of a named run. The run gets another id, so every node
+ * Applies a rewind to the rendezvous of a named run. The run gets another id, so every node
  * treats its run folder and its snapshots as those of an earlier run, whenever it comes back.
  */
 public final class NamedRewind {
-  /** Six heartbeats in an object store, after which a newcomer takes a holder for gone. */
+  /** Six heartbeats in an object store, after which a newcomer declares a seat's holder dead. */
   private static final Duration SILENCE = Duration.ofSeconds(6);
 
-  /** The token has signed the checkpoints that were set aside. */
+  /** These files survive a rewind, since the token has signed the checkpoints set aside. */
   private static final Set<String> KEYS = Set.of("token", "keys");
 
   private NamedRewind() {}
@@ -31,7 +31,7 @@ public final class NamedRewind {
   /**
    * Returns whether a node of the run lives, also if it is suspended.
    *
-   * @param isAuthentic false goes by heartbeats alone, since the addresses may be forged
+   * @param isAuthentic if false, only heartbeats count, since the addresses may be forged
    */
   public static boolean isRunning(RendezvousStore store, RunRecord record, boolean isAuthentic)
       throws IOException, InterruptedException {
@@ -74,7 +74,7 @@ public final class NamedRewind {
     return true;
   }
 
-  /** Deletes what a location knows of its run, except for the keys and the given files. */
+  /** Deletes a location's files about its run, except for the keys and the given files. */
   public static void forget(String place, Set<String> kept) throws IOException {
     var files = Storages.smallFiles(place);
     for (var name : files.list("")) {
@@ -84,7 +84,7 @@ public final class NamedRewind {
     }
   }
 
-  /** Deletes all that a location knows of its run. The record goes before the keys that open it. */
+  /** Deletes all of a location's files about its run, the record before the keys that open it. */
   public static void erase(String place) throws IOException {
     forget(place, Set.of());
     for (var name : KEYS) {

@@ -10,7 +10,7 @@ import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 
 /**
- * Keeps a node in its named run. One thread looks and decides, and another writes the heartbeat.
+ * Keeps a node in its named run. One thread polls and decides, and another writes the heartbeat.
  * The supervisor never waits for either, so storage that fails or hangs does not stop training.
  */
 public final class Rendezvous {
@@ -28,9 +28,9 @@ public final class Rendezvous {
   private final NodeProbe probe;
   private final long heartbeatNs;
   private final Participant participant;
-  private final Thread looks =
+  private final Thread pollThread =
       Thread.ofPlatform().daemon().name("rendezvous").unstarted(this::look);
-  private final Thread beats = Thread.ofPlatform().daemon().name("heartbeat").unstarted(this::beat);
+  private final Thread heartbeatThread = Thread.ofPlatform().daemon().name("heartbeat").unstarted(this::beat);
 
   private Consumer<String> say;
   private Runnable onChange = () -> {};
@@ -42,7 +42,7 @@ public final class Rendezvous {
   private String trouble = "";
   private long troubleSinceNs;
   private boolean troubleShown;
-  private boolean company;
+  private boolean hasSeenOtherNode;
   private String refusal = "";
 
   /** Prepares the rendezvous of a node that has claimed its name. */
@@ -54,7 +54,7 @@ public final class Rendezvous {
     this.participant = new Participant(store, own, ProbeBatch::ask, heartbeatNs, System.nanoTime());
   }
 
-  /** Before the start: sets what runs when {@link #membership} or {@link #end} has changed. */
+  /** Before the start: sets the action that runs when {@link #membership} or {@link #end} has changed. */
   public void onChange(Runnable action) {
     onChange = action;
   }
@@ -63,8 +63,8 @@ public final class Rendezvous {
   public void start(Consumer<String> notices) {
     say = notices;
     probe.answerWith(() -> status, () -> participant.bulletin(System.nanoTime()));
-    looks.start();
-    beats.start();
+    pollThread.start();
+    heartbeatThread.start();
   }
 
   /** Returns the files through which the nodes meet. */
@@ -90,7 +90,7 @@ public final class Rendezvous {
     return Optional.ofNullable(last);
   }
 
-  /** Passes on what the supervisor knows; an important change is acted on at once. */
+  /** Takes the node's status from the supervisor; an important change is acted on at once. */
   public void report(NodeStatus next) {
     var former = status;
     status = next;
@@ -99,8 +99,8 @@ public final class Rendezvous {
         || former.ending() != next.ending()
         || former.outcome() != next.outcome()
         || !former.console().equals(next.console())) {
-      LockSupport.unpark(looks);
-      LockSupport.unpark(beats);
+      LockSupport.unpark(pollThread);
+      LockSupport.unpark(heartbeatThread);
     }
   }
 
@@ -108,7 +108,7 @@ public final class Rendezvous {
   public void leave() throws IOException, InterruptedException {
     report(status.left());
     probe.close();
-    beats.join(FAREWELL_MS);
+    heartbeatThread.join(FAREWELL_MS);
   }
 
   private void look() {
@@ -122,7 +122,7 @@ public final class Rendezvous {
     onChange.run();
   }
 
-  /** Returns whether the next look is due at once. */
+  /** Returns whether the next poll is due at once. */
   private boolean step() {
     try {
       final var decision = participant.look(System.nanoTime(), status);
@@ -133,7 +133,7 @@ public final class Rendezvous {
       var former = membership;
       membership = participant.membership().orElse(null);
       if (membership != null && (former == null || hasMoved(former, membership))) {
-        LockSupport.unpark(beats);
+        LockSupport.unpark(heartbeatThread);
       }
       if (!Objects.equals(former, membership)) {
         onChange.run();
@@ -163,8 +163,8 @@ public final class Rendezvous {
   }
 
   private String loneliness() {
-    company |= !participant.lonely();
-    return company || !own.expected().several()
+    hasSeenOtherNode |= !participant.lonely();
+    return hasSeenOtherNode || !own.expected().several()
         ? ""
         : "no other node has come to the checkpoint location, which all nodes must share";
   }
@@ -173,7 +173,7 @@ public final class Rendezvous {
     notice(text, null);
   }
 
-  /** Says once what has been wrong for a while. An empty text means that nothing is. */
+  /** Prints a problem once, after it has lasted a while. An empty text means no problem. */
   private void notice(String text, IOException cause) {
     if (!text.equals(trouble)) {
       trouble = text;
@@ -212,7 +212,7 @@ public final class Rendezvous {
     try {
       announcer.beat(place, now, participant.summons());
     } catch (IOException unavailable) {
-      // The other thread reports it, and the next heartbeat tries again.
+      // The polling thread reports the error, and the next heartbeat tries again.
     }
   }
 }

@@ -46,7 +46,7 @@ import java.util.Set;
  * </pre>
  *
  * <p>A store with a key signs records, announcements and names, and ignores those that it cannot
- * verify. What a store without one reads may be shown, but must not be acted on.
+ * verify. Data that a store without a key reads may be shown, but must not be acted on.
  *
  * <p>An authentic record that is not a {@link SealedRecord} shows that an earlier release wrote the
  * checkpoints, without signatures. They are signed before the first sealed record is written, and
@@ -66,7 +66,7 @@ public final class RendezvousStore {
   private final Secret ofRun; // null without a key
   private Token offered; // null unless the run keeps its token here
   private boolean hasSigned; // this host knows that the run has signed its checkpoints before
-  private volatile boolean isOfEarlierRelease; // the authentic record that was read last
+  private volatile boolean isOfEarlierRelease; // true of the authentic record that was read last
 
   /** Uses these files, which belong to that place. */
   public RendezvousStore(String place, SmallFiles files) {
@@ -121,7 +121,7 @@ public final class RendezvousStore {
     }
   }
 
-  /** Returns whether this host's note or the form of the newest record says that the run does. */
+  /** Returns whether the run signs its checkpoints, by this host's note or the newest record. */
   public boolean signsCheckpoints() throws IOException {
     return hasSigned || newestFile().filter(StorageKey::isSealed).isPresent();
   }
@@ -322,7 +322,7 @@ public final class RendezvousStore {
     return announcements(round, "");
   }
 
-  /** Returns the same without this node's own announcement, which it need not read. */
+  /** Returns the announcements of a round without this node's own, which need not be read. */
   List<Announcement> otherNodes(long round, NodeAddress own) throws IOException {
     return announcements(round, announcementFile(round, own));
   }
@@ -402,7 +402,7 @@ public final class RendezvousStore {
     return nodes;
   }
 
-  /** Takes a name from the process that had it; false if another was faster. */
+  /** Takes a name from the process that had it; false if another process was faster. */
   boolean claim(NameClaim former, NodeAddress node) throws IOException {
     var folder = NAMES + "/" + node.name();
     long version = former.version() + 1;

@@ -12,7 +12,7 @@ public final class Reopening {
 
   private Reopening() {}
 
-  /** Proposes that record. If another node was faster, its record says the same. */
+  /** Proposes the record of a stopped run. If another node was faster, its record is equivalent. */
   public static void propose(RendezvousStore signed, RunRecord record, String reason)
       throws IOException {
     var former = record.outcome().result();

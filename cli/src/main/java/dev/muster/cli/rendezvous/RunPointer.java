@@ -31,13 +31,13 @@ public record RunPointer(String name, String place) {
 
   /** A folder that was copied or moved with its checkpoints must not lead to the former place. */
   private RunPointer in(Path folder) {
-    var own = new RunFolder(folder).checkpoints();
+    var localCheckpoints = new RunFolder(folder).checkpoints();
     boolean hasMoved =
         !Storages.remote(place)
-            && Path.of(place).endsWith(Path.of(name, "" + own.getFileName()))
-            && Files.isDirectory(own.resolve(SmallFiles.FOLDER))
-            && !isSameFolder(own, Path.of(place));
-    return hasMoved ? new RunPointer(name, Storages.absolute(own.toString())) : this;
+            && Path.of(place).endsWith(Path.of(name, "" + localCheckpoints.getFileName()))
+            && Files.isDirectory(localCheckpoints.resolve(SmallFiles.FOLDER))
+            && !isSameFolder(localCheckpoints, Path.of(place));
+    return hasMoved ? new RunPointer(name, Storages.absolute(localCheckpoints.toString())) : this;
   }
 
   private static boolean isSameFolder(Path one, Path other) {
@@ -53,7 +53,7 @@ public record RunPointer(String name, String place) {
     return folder.resolve(FILE);
   }
 
-  /** Returns {@code runs/NAME} for the run folder of one of its nodes, and any other unchanged. */
+  /** Returns {@code runs/NAME} for the run folder of one of its nodes, and any other path as is. */
   public static Path wholeRun(Path folder) {
     var above = folder.toAbsolutePath().resolve("../../..").normalize();
     boolean ofNode = folder.startsWith(above.resolve(NODES)) && Files.exists(file(above));

@@ -9,7 +9,7 @@ import java.util.Map;
  * next version, which only one node can do.
  *
  * @param version from 1
- * @param id random; it tells this run from an earlier one of the same name
+ * @param id random; it distinguishes this run from an earlier one of the same name
  * @param job the settings that make it this job and no other
  * @param firstWorkers the world size of the first attempt
  * @param outcome null unless the newest attempt has ended
@@ -40,7 +40,7 @@ public record RunRecord(
     return new RunRecord(version + 1, name, id, job, firstWorkers, attempt, round, outcome, newer);
   }
 
-  /** Returns the same version as that of a run which no node has taken part in. */
+  /** Returns this version with a new id, so that no node knows the run from before. */
   RunRecord renewed(String newId, Revision newest) {
     return new RunRecord(version, name, newId, job, firstWorkers, attempt, round, outcome, newest);
   }

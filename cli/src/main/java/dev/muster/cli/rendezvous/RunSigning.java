@@ -17,57 +17,57 @@ import java.util.stream.Stream;
 
 /**
  * Signs the record of a run that has stopped, if a released version wrote it or the token has
- * changed. What another token has encrypted is carried over only if that token is known. The
- * configuration and the addresses in it are dropped, since the node that resumes the run brings its
- * own. Of what chooses a program, only the arguments of a reload are carried over.
+ * changed. Fields that another token has encrypted are carried over only if that token is known.
+ * The record's configuration and addresses are dropped, since the node that resumes the run brings
+ * its own. The arguments of a reload are the only setting of the program that is carried over.
  */
 public final class RunSigning {
-  /** Six heartbeats in an object store, after which a newcomer takes a holder for gone. */
+  /** Six heartbeats in an object store, after which a newcomer declares a seat's holder dead. */
   private static final Duration SILENCE = Duration.ofSeconds(6);
 
   private final RendezvousStore unverified;
-  private final RunRecord found;
+  private final RunRecord storedRecord;
   private final Revision revision;
 
   private final boolean predatesSignatures;
   private boolean isStopped;
 
   private RunSigning(
-      RendezvousStore unverified, RunRecord found, Revision revision, boolean predatesSignatures) {
+      RendezvousStore unverified, RunRecord storedRecord, Revision revision, boolean predatesSignatures) {
     this.predatesSignatures = predatesSignatures;
     this.unverified = unverified;
-    this.found = found;
+    this.storedRecord = storedRecord;
     this.revision = revision;
   }
 
   /**
-   * Reads what would be signed from a store without a key.
+   * Reads the record and the reload that would be signed, from a store without a key.
    *
-   * @param tokens those that may have encrypted it, in addition to the one in the store
+   * @param tokens the tokens that may have encrypted the record, in addition to the one in the store
    */
   public static RunSigning of(RendezvousStore unverified, Token... tokens) throws IOException {
-    var found =
+    var storedRecord =
         unverified
             .record()
             .orElseThrow(
                 () -> UserError.usage("no named run has begun here: place=" + unverified.place()));
-    if (Stream.of(found.name(), found.id(), found.job(), found.attempt(), found.round())
+    if (Stream.of(storedRecord.name(), storedRecord.id(), storedRecord.job(), storedRecord.attempt(), storedRecord.round())
         .anyMatch(Objects::isNull)) {
       throw UserError.usage(
           "this is no record of a run; delete it: place=%s file=%s"
-              .formatted(unverified.place(), RendezvousStore.recordFile(found.version())));
+              .formatted(unverified.place(), RendezvousStore.recordFile(storedRecord.version())));
     }
     var content = unverified.newestFile().orElseThrow(() -> new IOException("the record vanished"));
     var file = unverified.kept(SignedRevision.FILE);
     var fields = RunJson.value(content, Map.class).keySet();
     for (var token : Stream.concat(Stream.of(tokens), storedToken(unverified).stream()).toList()) {
-      var key = new StorageKey(token.founds().orElseThrow(), found.name());
+      var key = new StorageKey(token.founds().orElseThrow(), storedRecord.name());
       content = key.open(content);
       file = file.map(key::open);
     }
     var whole =
         StorageKey.isSealed(content) || !fields.contains("sealed")
-            ? found
+            ? storedRecord
             : RunJson.value(content, RunRecord.class);
     var stored = file.isEmpty() ? Revision.NONE : RunJson.value(file.get(), Revision.class);
     return new RunSigning(
@@ -85,9 +85,9 @@ public final class RunSigning {
     }
   }
 
-  /** Returns the record as it was found. */
+  /** Returns the record as it was read. */
   public RunRecord record() {
-    return found;
+    return storedRecord;
   }
 
   /** Returns the reload with which the run would resume. */
@@ -97,7 +97,7 @@ public final class RunSigning {
 
   /** Returns whether the record claims to be of a run with this token. */
   public boolean isOf(Token token) {
-    return authority(token).equals(found.attempt().authority());
+    return authority(token).equals(storedRecord.attempt().authority());
   }
 
   /**
@@ -108,8 +108,8 @@ public final class RunSigning {
    */
   public boolean isHarmless(Token token, boolean shared) throws IOException {
     return shared
-        ? isOf(token) && unverified.isPrivate(found)
-        : !found.attempt().joinable() && revision.number() == 0;
+        ? isOf(token) && unverified.isPrivate(storedRecord)
+        : !storedRecord.attempt().joinable() && revision.number() == 0;
   }
 
   /**
@@ -119,39 +119,39 @@ public final class RunSigning {
   public void adoptCheckpoints(Token token) throws IOException, InterruptedException {
     if (predatesSignatures && isHarmless(token, true)) {
       requireStopped();
-      unverified.signed(token.founds().orElseThrow(), found.name()).adoptUnsigned();
+      unverified.signed(token.founds().orElseThrow(), storedRecord.name()).adoptUnsigned();
     }
   }
 
   /**
-   * Signs what was read, unless the run has an authentic record. Several nodes may do so at once.
+   * Signs the record that was read, unless the run has an authentic record. Several nodes may do so at once.
    *
-   * @return whether it had none
+   * @return whether the run lacked an authentic record
    * @throws UserError if the run is running
    */
   public boolean sign(Token token) throws IOException, InterruptedException {
-    var signed = unverified.signed(token.founds().orElseThrow(), found.name());
+    var signed = unverified.signed(token.founds().orElseThrow(), storedRecord.name());
     if (signed.record().isPresent()) {
       return false;
     }
     requireStopped();
     var attempt =
         new Attempt(
-            found.attempt().launch(),
+            storedRecord.attempt().launch(),
             authority(token),
             "",
-            found.attempt().workers(),
-            found.attempt().joinable());
-    long number = found.round().number();
+            storedRecord.attempt().workers(),
+            storedRecord.attempt().joinable());
+    long number = storedRecord.round().number();
     var vacant = new Round(number, 1, Map.of(), "the record is signed", number);
     if (signed.propose(
-        found.next(attempt, vacant, found.outcome()).revised(revision).after(found.version()))) {
+        storedRecord.next(attempt, vacant, storedRecord.outcome()).revised(revision).after(storedRecord.version()))) {
       if (revision.number() > 0) {
-        signed.revision(found).write(revision);
+        signed.revision(storedRecord).write(revision);
       }
-      // They may have arguments in clear. A paused node with a former token also ends then, and
-      // does not take the new record for a forgery.
-      signed.discardBefore(found.version() + 1);
+      // Earlier records may have arguments in clear. Without them, a paused node with a former
+      // token also ends, and does not take the new record for a forgery.
+      signed.discardBefore(storedRecord.version() + 1);
     }
     if (signed.record().isEmpty()) {
       throw running();
@@ -159,12 +159,12 @@ public final class RunSigning {
     return true;
   }
 
-  /** Goes by heartbeats alone, because a probe would connect to an unverified address. */
+  /** Judges by heartbeats alone, because a probe would connect to an unverified address. */
   public void requireStopped() throws IOException, InterruptedException {
-    var before = unverified.masters(found.round());
-    if (found.outcome() == null && !before.isEmpty() && !isStopped) {
+    var before = unverified.masters(storedRecord.round());
+    if (storedRecord.outcome() == null && !before.isEmpty() && !isStopped) {
       Thread.sleep(SILENCE);
-      if (!before.containsAll(unverified.masters(found.round()))) {
+      if (!before.containsAll(unverified.masters(storedRecord.round()))) {
         throw running();
       }
       isStopped = true;
@@ -174,7 +174,7 @@ public final class RunSigning {
   private UserError running() {
     return UserError.usage(
         "the run %s is already running, with another token or an earlier version of Muster;"
-                .formatted(found.name())
+                .formatted(storedRecord.name())
             + " stop it first: place="
             + unverified.place());
   }

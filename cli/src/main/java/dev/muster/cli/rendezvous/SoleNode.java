@@ -15,18 +15,18 @@ import java.util.concurrent.TimeUnit;
  * takes the next number if that heartbeat stops, so the work must be repeatable.
  */
 public record SoleNode(SmallFiles files) {
-  /** Among the small files of the location. */
+  /** The folder of the claims, among the small files of the location. */
   public static final String FOLDER = "claims";
 
-  private static final String BEAT = FOLDER + "/beat";
+  private static final String HEARTBEAT = FOLDER + "/beat";
   private static final Duration PAUSE = Duration.ofMillis(500);
 
   /** Longer than an NFS client takes to see a file that another host has replaced. */
-  private static final int SILENT_LOOKS = 20;
+  private static final int SILENT_POLLS = 20;
 
-  /** What the process does while it holds the claim. */
+  /** The work that the process does while it holds the claim. */
   public interface Work<T> {
-    /** Looks first whether another process has done the work. */
+    /** Must first check whether another process has done the work. */
     T run() throws IOException, InterruptedException;
   }
 
@@ -47,10 +47,10 @@ public record SoleNode(SmallFiles files) {
     var seen = "";
     for (int silent = 0; ; Thread.sleep(PAUSE)) {
       long newest = newestClaim();
-      var sign = newest + " " + new String(files.read(BEAT).orElse(new byte[0]), US_ASCII);
+      var sign = newest + " " + new String(files.read(HEARTBEAT).orElse(new byte[0]), US_ASCII);
       silent = sign.equals(seen) ? silent + 1 : 0;
       seen = sign;
-      if ((newest == 0 || silent >= SILENT_LOOKS)
+      if ((newest == 0 || silent >= SILENT_POLLS)
           && files.create(
               FOLDER + "/" + (newest + 1), UUID.randomUUID().toString().getBytes(US_ASCII))) {
         return;
@@ -68,7 +68,7 @@ public record SoleNode(SmallFiles files) {
 
   private void beat() {
     try {
-      files.write(BEAT, Long.toString(System.nanoTime()).getBytes(US_ASCII));
+      files.write(HEARTBEAT, Long.toString(System.nanoTime()).getBytes(US_ASCII));
     } catch (IOException e) {
       // The work meets the same storage, and reports the cause.
     }

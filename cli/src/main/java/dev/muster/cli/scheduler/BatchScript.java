@@ -18,7 +18,7 @@ import java.util.stream.Stream;
  * {@code batch.sh}, which is the same for every job. A run in containers adds {@code container.sh}.
  *
  * @param runName empty if the run is named after its job
- * @param nodes including spare nodes
+ * @param nodes the number of nodes, including spare nodes
  * @param saveSeconds how long before the time limit the run is stopped
  * @param replacesNodes whether the run may submit the script again, which adds {@code first-job.sh}
  *     and {@code requests.sh}
@@ -35,14 +35,14 @@ public record BatchScript(
     TrainingStep step,
     List<String> command) {
 
-  /** Without one of these, a job that shares its nodes gets one CPU on each. */
+  /** Without one of these options, a job that shares its nodes gets one CPU on each. */
   private static final List<String> CPUS = List.of("cpus-per-task", "cpus-per-gpu");
 
   private static final List<String> MEMORY = List.of("mem", "mem-per-cpu", "mem-per-gpu");
 
   private static final String GRES = "gres=";
 
-  private static final List<String> FIXED =
+  private static final List<String> FIXED_OPTIONS =
       List.of("nodes", "ntasks", "ntasks-per-node", "ntasks-per-gpu", "signal", "wrap");
 
   /** Slurm takes at most one option of each list (slurm_opt.c). */
@@ -84,7 +84,7 @@ public record BatchScript(
     var asked = new LinkedHashMap<String, String>();
     joinedResources().forEach(request -> add(request, asked));
     requireCompatible(asked);
-    for (var name : FIXED) {
+    for (var name : FIXED_OPTIONS) {
       if (asked.containsKey(name)) {
         throw UserError.usage(
             "--sbatch " + name + " conflicts with the script's own; see muster slurm --help");
@@ -117,7 +117,7 @@ public record BatchScript(
     return directives;
   }
 
-  /** Of several {@code --gres}, Slurm would take only the last. */
+  /** Joins all {@code --gres} into one, since Slurm would take only the last. */
   private List<String> joinedResources() {
     var split = requests.stream().collect(Collectors.partitioningBy(it -> it.startsWith(GRES)));
     var resources =

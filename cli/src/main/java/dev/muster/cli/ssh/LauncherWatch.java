@@ -30,7 +30,7 @@ final class LauncherWatch {
     this.silenceNs = silence.toNanos();
   }
 
-  /** Returns the line's exit code once nothing that it started is left. */
+  /** Returns the line's exit code once all processes that it started have ended. */
   int follow(BufferedReader launcher) throws InterruptedException {
     Thread.ofPlatform().daemon().start(() -> listen(launcher));
     do {
@@ -49,14 +49,14 @@ final class LauncherWatch {
 
   private void listen(BufferedReader launcher) {
     try {
-      for (var said = launcher.readLine(); said != null; said = launcher.readLine()) {
+      for (var message = launcher.readLine(); message != null; message = launcher.readLine()) {
         heardNs = System.nanoTime();
-        if (said.matches("[1-9]\\d?")) {
-          signal(Integer.parseInt(said));
+        if (message.matches("[1-9]\\d?")) {
+          signal(Integer.parseInt(message));
         }
       }
     } catch (IOException broken) {
-      // It is the same as the end of the input.
+      // A broken connection counts as the end of the input.
     }
     stop();
   }

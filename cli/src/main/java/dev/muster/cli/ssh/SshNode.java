@@ -33,7 +33,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
 
-/** What ssh starts on a host: it answers the launcher's question, then runs the host's line. */
+/** The program that ssh starts on a host: it answers the launcher's question, then runs the host's line. */
 public final class SshNode {
   /** The word after {@code muster}. Users do not type it, so no help lists it. */
   public static final String COMMAND = "ssh-node";
@@ -46,22 +46,22 @@ public final class SshNode {
   /** Talks to the launcher on standard input and output, and returns the line's exit code. */
   public static int run() throws IOException, InterruptedException {
     var in = new BufferedReader(new InputStreamReader(System.in, UTF_8));
-    var asked = in.readLine();
-    if (asked == null) {
+    var questionMessage = in.readLine();
+    if (questionMessage == null) {
       return ExitCodes.USAGE;
     }
-    var question = RunJson.value(asked.getBytes(UTF_8), Question.class);
+    var question = RunJson.value(questionMessage.getBytes(UTF_8), Question.class);
     // The first line break ends whatever the user's shell has printed.
     System.out.print("\n" + NodeMessages.MARK);
     System.out.writeBytes(RunJson.bytes(facts(question)));
     System.out.println();
-    var told = in.readLine();
-    if (told == null) {
+    var startMessage = in.readLine();
+    if (startMessage == null) {
       return ExitCodes.FAILED;
     }
     var watch =
         new LauncherWatch(
-            start(question, RunJson.value(told.getBytes(UTF_8), Start.class)), SILENCE);
+            start(question, RunJson.value(startMessage.getBytes(UTF_8), Start.class)), SILENCE);
     Signals.onEach(watch::signal);
     return watch.follow(in);
   }

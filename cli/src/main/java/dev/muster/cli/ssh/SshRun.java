@@ -56,7 +56,7 @@ final class SshRun {
     }
   }
 
-  /** Returns the signal that interrupted it, or 0. */
+  /** Logs in to all hosts, and returns the signal that interrupted the logins, or 0. */
   private int logIn() throws IOException, InterruptedException {
     var hosts = lines.hosts();
     while (true) {
@@ -78,7 +78,7 @@ final class SshRun {
     }
   }
 
-  /** The shell's name for it, because a link such as /home may lead elsewhere on each host. */
+  /** Returns the shell's name for the folder, since a link such as /home may differ by host. */
   private static String workingFolder() {
     var real = Path.of("").toAbsolutePath();
     var typed = Path.of(System.getenv().getOrDefault("PWD", ""));
@@ -185,7 +185,7 @@ final class SshRun {
     return ending.exitCode();
   }
 
-  /** The first node of an unnamed run stops it, and the others save before they hear of the end. */
+  /** An unnamed run is stopped through its first node, so the other nodes save before they end. */
   private void take(RunEnding.Step step, int signal) {
     switch (step) {
       case STOP ->
