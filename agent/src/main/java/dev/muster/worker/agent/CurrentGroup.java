@@ -8,8 +8,8 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * This node's part of the newest group, also after its end, and what its members hold. {@link
- * JoinDuty} begins it, {@link RevokeDuty} ends it, others ask who is in it.
+ * This node's part of the newest group, also after its end, and the steps that its members hold. {@link
+ * JoinDuty} begins the group, {@link RevokeDuty} ends it, and the other duties look up its members.
  */
 final class CurrentGroup {
   private final Crew crew;
@@ -19,12 +19,12 @@ final class CurrentGroup {
     this.crew = crew;
   }
 
-  /** {@link LocalGroup#NONE} before the first. */
+  /** Returns {@link LocalGroup#NONE} before the first group. */
   LocalGroup get() {
     return group;
   }
 
-  /** Empty before the first. */
+  /** Empty before the first group. */
   Optional<LocalGroup> any() {
     return Optional.of(group).filter(g -> !g.generation().equals(Generation.NONE));
   }
@@ -42,12 +42,12 @@ final class CurrentGroup {
     return group.active() && group.generation().number() == generation;
   }
 
-  /** Whether it is in this group, which has not ended. */
+  /** Whether the worker is a member of this generation, and the generation has not ended. */
   boolean activeMember(WorkerId worker, long generation) {
     return active(generation) && group.member(worker).isPresent();
   }
 
-  /** Members that can go on in another group. */
+  /** Members that can continue in another group. */
   List<LocalWorker> survivors() {
     return group.members().stream()
         .flatMap(m -> crew.find(m.worker()).filter(LocalWorker::usable).stream())
@@ -71,10 +71,10 @@ final class CurrentGroup {
     return worker.place() == null ? generationOf(worker.id()) : worker.place().generation();
   }
 
-  /** The committed step once its group is revoked, what its page says before. */
+  /** The committed step once the worker's group is revoked; until then, its control page's step. */
   long appliedStep(LocalWorker worker, List<Reading> readings) {
-    boolean known = is(Status.REVOKED) && group.member(worker.id()).isPresent();
-    return known
+    boolean isSettled = is(Status.REVOKED) && group.member(worker.id()).isPresent();
+    return isSettled
         ? worker.heldStep()
         : readings.stream()
             .filter(r -> r.worker().equals(worker.id()))

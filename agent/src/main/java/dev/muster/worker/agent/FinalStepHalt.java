@@ -15,18 +15,18 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 
 /**
- * How local members of a group end when their job does: all come to stand after the same step, and
- * what they hold then is saved in this node's memory.
+ * Halts a group's local members when their job ends: all stop after the same step, and their state
+ * is then saved in this node's memory.
  *
  * <pre>
- *   trains    halt                     halting   members begin no step; how far they go is told
- *   any       save, the group ended    saving    members save what they hold
- *   saving    all have, or are gone    counting  this node's snapshots are counted
- *   counting  counted                  saved     the master is told
+ *   trains    halt                     halting   members begin no step, and report their last
+ *   any       save, the group ended    saving    members save their state
+ *   saving    all saved, or are gone   counting  this node's snapshots are counted
+ *   counting  counted                  saved     the master is notified
  * </pre>
  *
- * <p>Members that do not know these orders are stopped where they are: what they saved before
- * counts.
+ * <p>Members that do not support these orders are stopped at once, and their earlier snapshots
+ * count.
  */
 final class FinalStepHalt {
   private enum Stage {
@@ -41,11 +41,11 @@ final class FinalStepHalt {
   private final MasterLink link;
   private final Crew crew;
   private final CheckpointDuty checkpoints;
-  private final Set<WorkerId> able = new TreeSet<>(); // to obey
+  private final Set<WorkerId> savingAtEnd = new TreeSet<>();
   private final Map<WorkerId, FromWorker.Halted> halted = new TreeMap<>();
   private final Set<WorkerId> unsaved = new TreeSet<>();
-  private ToMaster.Halted told; // newest; null: nothing yet
-  private Generation wanted = Generation.NONE; // the end with which what members hold is saved
+  private ToMaster.Halted told; // the newest report to the master; null: none yet
+  private Generation wanted = Generation.NONE; // the generation whose last save is ordered
   private Stage stage = Stage.TRAINS;
 
   FinalStepHalt(NodeId node, MasterLink link, Crew crew, CheckpointDuty checkpoints) {
@@ -67,7 +67,7 @@ final class FinalStepHalt {
 
   void ready(WorkerId worker, FromWorker.Ready ready) {
     if (ready.savesAtEnd()) {
-      able.add(worker);
+      savingAtEnd.add(worker);
     }
   }
 
@@ -83,15 +83,15 @@ final class FinalStepHalt {
   /**
    * Asks members to begin no further step.
    *
-   * @return false: some member does not know how, so none is asked
+   * @return false if a member cannot halt, in which case no member is asked
    */
   boolean halts(LocalGroup group, ToAgent.Halt order, Effects<AgentEvent> fx) {
     var members = usable(group);
-    if (!able.containsAll(members)) {
+    if (!savingAtEnd.containsAll(members)) {
       return false;
     }
     stage = Stage.HALTING;
-    told = null; // a master that asks again may not have heard it
+    told = null; // a master that asks again may have missed the report
     members.forEach(worker -> fx.perform(new AgentAction.Tell(worker, forWorkers(order))));
     return true;
   }
@@ -123,20 +123,20 @@ final class FinalStepHalt {
     }
   }
 
-  /** Another master may not know that members stand. */
+  /** Repeats the report of the halt, which a new master may not have received. */
   void resynchronise(Effects<AgentEvent> fx) {
     if (stage == Stage.HALTING && told != null) {
       link.tell(told, fx);
     }
   }
 
-  /** What members hold is to be saved once their group has ended; told again when it is. */
+  /** Requests the last save, due once the group has ended. A finished save is reported again. */
   void want(Generation end) {
     wanted = end;
     stage = stage == Stage.SAVED ? Stage.SAVING : stage;
   }
 
-  /** Whose snapshots are being counted, so that the master is told of all; else none. */
+  /** The generation whose snapshots are being counted for the master; otherwise NONE. */
   Generation counting() {
     return stage == Stage.COUNTING ? wanted : Generation.NONE;
   }
@@ -144,7 +144,7 @@ final class FinalStepHalt {
   /**
    * Has the members of a group that has ended save the state that they hold, once.
    *
-   * @param count looks which snapshots this node has; {@link #counted} follows
+   * @param count lists this node's snapshots; {@link #counted} follows
    */
   void save(LocalGroup group, Runnable count, Effects<AgentEvent> fx) {
     if (!wanted.equals(Generation.NONE) && stage.compareTo(Stage.SAVING) < 0) {
@@ -162,7 +162,7 @@ final class FinalStepHalt {
     return List.copyOf(unsaved);
   }
 
-  /** The master has been told of all that was complete when the last save was. */
+  /** Reports the last save, now that the master has the list of this node's snapshots. */
   void counted(Effects<AgentEvent> fx) {
     if (stage == Stage.COUNTING) {
       stage = Stage.SAVED;
@@ -183,11 +183,14 @@ final class FinalStepHalt {
   }
 
   /**
-   * Each that holds a part, or one of those that hold the newest whole state; unless it is saved.
+   * The members that must save: each holder of a shard, or one holder of the newest whole state. A state that is saved already is left out.
    */
   private List<WorkerId> holders(LocalGroup group) {
     var holders =
-        usable(group).stream().filter(able::contains).filter(worker -> held(worker) > 0).toList();
+        usable(group).stream()
+            .filter(savingAtEnd::contains)
+            .filter(worker -> held(worker) > 0)
+            .toList();
     if (checkpoints.sharded()) {
       return holders.stream().filter(worker -> !checkpoints.saved(worker, held(worker))).toList();
     }

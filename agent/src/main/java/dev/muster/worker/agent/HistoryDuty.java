@@ -10,7 +10,7 @@ import java.util.List;
 
 /**
  * Keeps the {@link NodeHistory} of a named run, from which the masters of a new round learn what
- * their predecessors decided. In other runs it remembers no group.
+ * their predecessors decided. In other runs, no group is remembered.
  */
 final class HistoryDuty {
   private final CurrentGroup current;
@@ -28,8 +28,8 @@ final class HistoryDuty {
     this.current = current;
   }
 
-  void roundKnown(long known) {
-    round = Math.max(round, known);
+  void roundKnown(long knownRound) {
+    round = Math.max(round, knownRound);
   }
 
   /** Returns whether a welcome comes from a master whose round is over. */
@@ -37,7 +37,7 @@ final class HistoryDuty {
     return round > 0 && welcome.masterIncarnation() < MasterAddresses.incarnation(round, 0);
   }
 
-  /** Workers of this node have had all numbers below this one. */
+  /** Records that all worker numbers below the given number are taken on this node. */
   void numbersUsed(int below) {
     nextWorker = Math.max(nextWorker, below);
   }
@@ -78,7 +78,7 @@ final class HistoryDuty {
     }
   }
 
-  /** Returns what the registration says; null unless the run is a named one. */
+  /** Returns the history for the registration; null unless the run is a named one. */
   NodeHistory report() {
     if (round == 0) {
       return null;

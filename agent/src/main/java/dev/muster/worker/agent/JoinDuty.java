@@ -14,7 +14,7 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Brings this node's members into a group that the master orders, and tells how far they are: they
+ * Brings this node's members into a group that the master orders, and reports their milestones: they
  * have met, hold the state, have made the first step.
  */
 final class JoinDuty {
@@ -36,7 +36,7 @@ final class JoinDuty {
   /** The first step of a script that is restarted as a whole, 0 before that step; otherwise -1. */
   private long scriptStep = -1;
 
-  private boolean awaitsGpus; // before the members of the current group are told of it
+  private boolean awaitsGpus; // the members get the current group once their GPUs are free
 
   JoinDuty(
       NodeId node,
@@ -140,7 +140,7 @@ final class JoinDuty {
     return link.terms().job().worker().sharedBytesPerRank();
   }
 
-  /** Tells the members of their group; until then they cannot count as hung in it. */
+  /** Sends the group to its members; until then they cannot count as hung in it. */
   private void passOn(Effects<AgentEvent> fx) {
     var group = current.get();
     forms.begin(group);
@@ -160,7 +160,7 @@ final class JoinDuty {
     group.members().forEach(member -> gpus.requireDevice(member.worker(), fx));
   }
 
-  /** Tells the members of their group, if they have waited for GPUs that are free now. */
+  /** Sends the group to its members, if they have waited for GPUs that are free now. */
   void joinAdmitted(Effects<AgentEvent> fx) {
     if (awaitsGpus && current.get().active()) {
       passOn(fx);
@@ -187,7 +187,7 @@ final class JoinDuty {
         .ifPresent(member -> revoking.end("member is gone: worker=" + member.worker(), fx));
   }
 
-  /** The form that follows waits for it, unless it is early. */
+  /** Takes an order to fetch. An early fetch begins at once; any other begins with its group. */
   void fetch(ToAgent.Fetch order, Effects<AgentEvent> fx) {
     if (order.generation().equals(Generation.NONE)) {
       fx.perform(new AgentAction.FetchSnapshots(order));
@@ -208,14 +208,14 @@ final class JoinDuty {
     }
   }
 
-  /** The master waits for a large state, too, that members read themselves. */
+  /** Has the master also wait for a large state that the members read themselves. */
   void restoring(Effects<AgentEvent> fx) {
     if (current.get().active() && hangs.seesRestoring()) {
       tellProgress(fx);
     }
   }
 
-  /** Returns whether that was due. */
+  /** Returns whether a report of progress was due. */
   private boolean tellProgress(Effects<AgentEvent> fx) {
     boolean due = fetch.tellsProgress(link.terms().job().startTimeoutNs(), fx);
     if (due) {
@@ -235,7 +235,7 @@ final class JoinDuty {
       return;
     }
     if (!current.active(event.generation())) {
-      return; // over by now
+      return; // the group has ended meanwhile
     }
     fetch.ended();
     if (event.problem().isEmpty()) {
@@ -261,15 +261,15 @@ final class JoinDuty {
   }
 
   /**
-   * A member has reached a milestone; the master hears of it once all of this node have.
+   * A member has reached a milestone; the master is notified once all local members have.
    *
-   * @param step as the worker told it; for JOINED the group's start step is taken
+   * @param step as the worker reported it; for JOINED the group's start step is taken
    */
   void passed(
       WorkerId worker, long generation, Milestone milestone, long step, Effects<AgentEvent> fx) {
     var group = current.get();
     if (group.generation().number() != generation || group.member(worker).isEmpty()) {
-      return; // of a group that is over
+      return; // the milestone belongs to an earlier group
     }
     final boolean before = group.allPassed(milestone);
     group = group.with(milestone, worker);
@@ -301,7 +301,7 @@ final class JoinDuty {
     retired.clear();
   }
 
-  /** The master may not have heard of them. */
+  /** Reports the milestones again, since the master may have missed them. */
   void repeatMilestones(Effects<AgentEvent> fx) {
     var group = current.get();
     if (!group.active() || group.members().isEmpty()) {

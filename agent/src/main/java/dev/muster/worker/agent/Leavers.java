@@ -15,8 +15,8 @@ import java.util.stream.Stream;
 
 /**
  * Members that leave a group which they made themselves, such as one of PyTorch: only they know
- * which step they hold, so the group is over here once each has said so or is gone. One that
- * neither leaves nor makes progress in the time after which it would count as hung is named and
+ * which step they hold, so the group is over here once each has reported its step or is gone. A member that
+ * neither leaves nor makes progress in the time after which it would count as hung is reported and
  * killed: it may wait for its GPU, or for a peer in a call that nothing can end.
  */
 final class Leavers {
@@ -88,7 +88,7 @@ final class Leavers {
   }
 
   /**
-   * Whether members elsewhere may hold a later step than this one: no member here tells otherwise.
+   * Whether members on other nodes may hold a later step, because no member here rules that out.
    */
   boolean inDoubt(long step) {
     return asked > step;

@@ -5,8 +5,8 @@ import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToMaster;
 
 /**
- * Keeps the notice that this node has been given, and repeats it to every master until one lets the
- * node go. The timer {@code LEAVE} ends the agent if none does.
+ * Keeps this node's notice to leave, and repeats it to each master until the node is released. The
+ * timer {@code LEAVE} ends the agent if no master releases the node.
  */
 final class NoticeDuty {
   private final NodeId node;
@@ -24,7 +24,7 @@ final class NoticeDuty {
     return reason != null;
   }
 
-  /** Whether a signal gave the notice, which may have reached this node's ranks too. */
+  /** Whether the notice came as a signal, which may have reached this node's ranks too. */
   boolean bySignal() {
     return bySignal;
   }

@@ -15,8 +15,8 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * Brings what a script's ranks have found to the master, which decides where their training
- * continues, and brings the decision back. A question stays here until it is answered, and each new
+ * Reports the saved states of a script's ranks to the master, which decides where their training
+ * resumes, and returns the decision to the ranks. A question stays here until it is answered, and each new
  * master gets it again.
  */
 final class ResumeDuty {
@@ -38,10 +38,10 @@ final class ResumeDuty {
   private long tickets;
   private long listing; // the ticket with which the waiting ranks' states are listed; 0: none
   private Generation generation = Generation.NONE;
-  private int number; // of the newest search of that generation
-  private ToMaster.StatesHeld report; // of that search; null while the states are being listed
+  private int searches; // in that generation
+  private ToMaster.StatesHeld report; // of the newest search; null while states are listed
   private ToAgent.StateChosen chosen; // the newest answer of that generation; null: none
-  private NodeId unread; // from which the newest fetch has failed; null: it has not
+  private NodeId unread; // the node from which the newest fetch has failed; null: no failure
 
   ResumeDuty(NodeId node, MasterLink link) {
     this.node = node;
@@ -49,7 +49,7 @@ final class ResumeDuty {
   }
 
   /**
-   * A rank waits for a state. The states are listed once all wait, since all have saved by then.
+   * A rank waits for a state. The states are listed once all ranks wait, since all have saved by then.
    *
    * @param ranks the workers of that generation on this node
    */
@@ -60,14 +60,14 @@ final class ResumeDuty {
     }
     if (generation.number() < asked.generation()) {
       generation = new Generation(asked.generation());
-      number = 0;
+      searches = 0;
       report = null;
       chosen = null;
       listing = 0;
       waiting.clear();
     }
     if (waiting.put(worker, asked) == null && waiting.keySet().containsAll(ranks)) {
-      number++;
+      searches++;
       report = null;
       listing = ++tickets;
       fx.perform(new AgentAction.ListStates(listing, asked.generation()));
@@ -114,7 +114,7 @@ final class ResumeDuty {
           new ToMaster.StatesHeld(
               node,
               generation,
-              number,
+              searches,
               waiting.values().iterator().next().sharded(),
               listed.holdings(),
               chosen,
@@ -129,7 +129,7 @@ final class ResumeDuty {
   void chosen(ToAgent.StateChosen order, Effects<AgentEvent> fx) {
     boolean isAwaited =
         report != null && !report.isAnswered() && order.generation().equals(generation);
-    if (isAwaited && order.number() == number) {
+    if (isAwaited && order.number() == searches) {
       chosen = order.after(null);
       report = report.answered(chosen);
       unread = null;
@@ -149,7 +149,7 @@ final class ResumeDuty {
     }
   }
 
-  /** Also while the ranks start, before they have asked. */
+  /** Fetches snapshots, also while the ranks start and have not yet asked for a state. */
   void fetch(ToAgent.Fetch order, Effects<AgentEvent> fx) {
     if (order.generation().isBefore(link.seen())) {
       link.refuse(order.generation(), "fetch snapshots", fx);

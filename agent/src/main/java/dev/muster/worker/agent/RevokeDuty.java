@@ -13,10 +13,10 @@ import dev.muster.worker.agent.LocalGroup.Status;
 import java.util.List;
 
 /**
- * Ends this node's part of a group, and tells the master what its members hold.
+ * Ends this node's part of a group, and reports to the master which steps its members hold.
  *
  * <p>A lost member ends the group here and now, without a round trip to the master; the answer with
- * the survivors follows the report of who was lost. A revoke that the master ordered is answered as
+ * the survivors follows the report of the lost member. A revoke that the master ordered is answered as
  * soon as nothing can commit.
  */
 final class RevokeDuty {
@@ -37,15 +37,15 @@ final class RevokeDuty {
   private final Leavers leavers;
   private final StandInDuty standIns;
   private final FinalStepHalt lastStep;
-  private Generation told = Generation.NONE; // newest that its members know of
+  private Generation told = Generation.NONE; // the newest group sent to its members
   private Generation revokedUpTo = Generation.NONE;
   private Generation orderedUpTo = Generation.NONE; // newest revoke order not answered yet
-  private Generation endedByMembers = Generation.NONE; // newest that ended before this agent did it
+  private Generation endedByMembers = Generation.NONE; // the newest that members left first
   private boolean answerDue; // a revoke begun here, not answered yet
-  private boolean lastCount; // of snapshots, since all have left a group of their own
-  private boolean savedLate; // since this node's snapshots were counted for the answer
+  private boolean lastCount; // all members have left, and the count of snapshots has begun
+  private boolean savedLate; // a save ended after the snapshots were counted for the answer
   private EarlyCount early = EarlyCount.NOT_BEGUN;
-  private int counts; // of snapshots, that are under way
+  private int counts; // how many counts of snapshots are under way
 
   RevokeDuty(
       NodeId node,
@@ -70,7 +70,7 @@ final class RevokeDuty {
 
   // ---- the next group
 
-  /** Whether no member may enter it any more. */
+  /** Whether no member may enter this generation any more. */
   boolean isRevoked(Generation generation) {
     return generation.compareTo(revokedUpTo) <= 0;
   }
@@ -79,7 +79,7 @@ final class RevokeDuty {
     return revokedUpTo;
   }
 
-  /** The master goes on without an answer. */
+  /** Ends the group because the master has formed the next one, and needs no answer. */
   void supersede(Generation next, Effects<AgentEvent> fx) {
     end("superseded by generation " + next, fx);
     answerDue = false;
@@ -97,12 +97,12 @@ final class RevokeDuty {
     leavers.forget(fx);
   }
 
-  /** Members have been told of this group; until then they hold what they held before. */
+  /** Members have been told of this group; until then they hold their earlier state. */
   void membersKnow(Generation generation) {
     told = generation;
   }
 
-  // ---- why it ends
+  // ---- why the group ends
 
   /**
    * Ends the group.
@@ -123,7 +123,7 @@ final class RevokeDuty {
     answerIfKnown(fx);
   }
 
-  /** The newest generation of the master is newer than ours: its revoke was lost with a link. */
+  /** Ends the group if the master has a newer generation: the revoke was lost with a link. */
   void overtaken(Generation newest, Effects<AgentEvent> fx) {
     if (current.get().active() && current.get().generation().isBefore(newest)) {
       end("overtaken by generation " + newest, fx);
@@ -133,11 +133,11 @@ final class RevokeDuty {
   void lost(WorkerId worker, String reason, Effects<AgentEvent> fx) {
     if (current.get().member(worker).isPresent()) {
       end(reason + ": worker=" + worker, fx);
-      saveWhenEnded(fx); // should this one have been awaited
+      saveWhenEnded(fx); // the last save may have waited for this member
     }
   }
 
-  /** Idempotent; ends what is active. */
+  /** Ends the current group if it is active. */
   void end(String reason, Effects<AgentEvent> fx) {
     var ended = current.get();
     if (!ended.active()) {
@@ -194,7 +194,7 @@ final class RevokeDuty {
     boolean halts =
         current.active(order.generation().number()) && lastStep.halts(current.get(), order, fx);
     if (halts) {
-      hangs.end(fx); // who stands still does not hang
+      hangs.end(fx); // a halted member does not count as hung
     } else {
       revoke(new ToAgent.Revoke(order.generation(), "the job ends"), fx);
     }
@@ -206,10 +206,10 @@ final class RevokeDuty {
     }
   }
 
-  /** As a revoke, after which this node's memory takes what its members hold. */
+  /** Revokes the group, and then has its members save their state in this node's memory. */
   void saveLast(ToAgent.SaveLast order, Effects<AgentEvent> fx) {
     if (current.any().isEmpty()) {
-      link.tell(new ToMaster.LastSaved(node, order.generation()), fx); // of a former agent
+      link.tell(new ToMaster.LastSaved(node, order.generation()), fx); // a former agent's group
     } else if (!order.generation().isBefore(current.get().generation())) {
       lastStep.want(order.generation());
     }
@@ -221,7 +221,7 @@ final class RevokeDuty {
     answerIfKnown(fx);
   }
 
-  /** As far as the master has told. */
+  /** Whether the master has announced the end of the job. */
   boolean jobEnds() {
     return lastStep.begun() || standIns.isHalted();
   }
@@ -259,7 +259,7 @@ final class RevokeDuty {
     answerIfKnown(fx);
   }
 
-  /** What they hold may be nothing, or less than the memory of this host. */
+  /** Counts the snapshots once all members have left: a snapshot may be newer than their state. */
   private void considerLeft(Effects<AgentEvent> fx) {
     if (current.is(Status.REVOKING)
         && !lastCount
@@ -288,7 +288,7 @@ final class RevokeDuty {
       return;
     }
     current.becomes(group.revoked(event.committedStep(), event.snapshots(), event.inDoubt()));
-    if (told.equals(group.generation())) { // else they hold what they held before
+    if (told.equals(group.generation())) { // otherwise members keep their earlier state
       settle(event.committedStep());
     }
     answerIfKnown(fx);
@@ -323,13 +323,13 @@ final class RevokeDuty {
   }
 
   void counted(List<ToMaster.Snapshot> snapshots, Effects<AgentEvent> fx) {
-    boolean newest = --counts == 0; // else an earlier one, which may lack the newest
+    boolean newest = --counts == 0; // an earlier count may lack the newest snapshot
     if (early == EarlyCount.UNDER_WAY) {
       early = EarlyCount.DONE;
       link.tell(new ToMaster.SnapshotsHeld(node, snapshots), fx);
     } else if (lastCount && current.is(Status.REVOKING)) {
       allLeft(snapshots, fx);
-    } else if (current.is(Status.REVOKED)) { // else the next one has been ordered
+    } else if (current.is(Status.REVOKED)) { // otherwise the next group has been ordered
       var group = current.get();
       current.becomes(group.revoked(group.committedStep(), snapshots, group.inDoubt()));
       answerDue = true;
@@ -343,8 +343,8 @@ final class RevokeDuty {
 
   /**
    * The state a worker holds after it unwound is known already; a difference would be a broken
-   * invariant. One that left what goes on here was told so elsewhere: by another host, or because
-   * that host is silent.
+   * invariant. A worker leaves a group that is still active here if another host has ended the
+   * group, or is silent.
    */
   void left(WorkerId worker, FromWorker.Left left, Effects<AgentEvent> fx) {
     if (current.activeMember(worker, left.generation())) {
@@ -378,7 +378,7 @@ final class RevokeDuty {
                     + left.appliedStep()));
   }
 
-  /** Whether its members had left it when this agent ended it: it does not know why. */
+  /** Whether members left this generation before the agent ended it, so the cause is unknown. */
   boolean endedByMembers(long generation) {
     return endedByMembers.number() == generation;
   }
@@ -386,7 +386,7 @@ final class RevokeDuty {
   // ---- the answer
 
   /**
-   * A master, perhaps a new one, has just welcomed this agent: it may not have heard the answer.
+   * A master, perhaps a new one, has just welcomed this agent, and may have missed the answer.
    */
   void resynchronise(Effects<AgentEvent> fx) {
     var group = current.get();
@@ -421,7 +421,7 @@ final class RevokeDuty {
 
   private void answer(Generation generation, Effects<AgentEvent> fx) {
     var group = current.get();
-    // The master hears of a lost member only at its exit, and must not plan with its state.
+    // The master learns of a lost member only at its exit, and must not plan with its state.
     var survivors =
         group.members().stream()
             .flatMap(member -> crew.find(member.worker()).stream())

@@ -21,8 +21,8 @@ import java.util.List;
  *   revokes it      retires                    gets its signal
  * </pre>
  *
- * <p>Once all ranks of this node have reported a step, hangs are detected. Ranks that report none
- * are left alone.
+ * <p>Once all ranks of this node have reported a step, hangs are detected. Ranks that report no
+ * step are not watched.
  */
 final class StandInDuty {
   private final MasterLink link;
@@ -34,7 +34,7 @@ final class StandInDuty {
   private final CheckpointDuty checkpoints;
   private int saveEvery; // in the current group; 0: never
   private Generation halted = Generation.NONE;
-  private Generation signalled = Generation.NONE; // after its halt
+  private Generation signalled = Generation.NONE; // whose ranks got their signal after a halt
 
   StandInDuty(
       MasterLink link,
@@ -131,8 +131,8 @@ final class StandInDuty {
   }
 
   /**
-   * Lets the ranks agree on a last step. Before the end of the job, their signal comes with the
-   * order to shut down, which names it.
+   * Lets the ranks agree on a last step. When the job ends, their signal comes later, with the
+   * order to shut down, which names the signal.
    */
   void halt(ToAgent.Halt order, Effects<AgentEvent> fx) {
     var generation = order.generation();

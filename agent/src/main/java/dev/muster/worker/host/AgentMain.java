@@ -58,21 +58,21 @@ public final class AgentMain {
   /**
    * Which run, which node, how to find the master.
    *
-   * @param run as the master calls it
+   * @param run the run's name at the master
    * @param folder the run's folder on this host, of any name; its {@code master.json}, if any, is
    *     read before every attempt to connect
    * @param join where the master is when there is no {@code master.json}; null or port 0 for none
    * @param slots worker processes at once, spares included
    * @param credentials the credentials of a host that joined by a token; null: those beside the
    *     secret, if any
-   * @param domains what this host fails together with, outermost first
-   * @param host empty, or this agent shares memory only with agents that name the same
-   * @param reachedAt where other hosts reach this one's workers and snapshots; of any port
-   * @param shipped what this installation brings for the workers
-   * @param masters HOST:PORT of each, where the run has several; else none. Null in a named run,
+   * @param domains this host's failure domains, outermost first
+   * @param host empty, or this agent shares memory only with agents that name the same host
+   * @param reachedAt where other hosts reach this host's workers and snapshots; with any port
+   * @param shipped this installation's defaults for the workers
+   * @param masters HOST:PORT of each master if the run has several, otherwise empty. Null in a named run,
    *     whose folder says where they are
-   * @param showsOutput whether what workers print is shown here, too; it is in their logs anyway
-   * @param line what this node's own command line says
+   * @param showsOutput whether the workers' output is shown here, too; it is in their logs anyway
+   * @param line the settings from this node's own command line
    * @param isStartedByRun whether {@code muster run} has started it, with the run's own folder
    */
   public record Options(
@@ -122,7 +122,7 @@ public final class AgentMain {
   }
 
   /**
-   * Runs the agent until the master sends it home, its lease is over for good, or a signal; returns
+   * Runs the agent until the master dismisses it, its lease is over for good, or a signal arrives; returns
    * the exit code.
    */
   public static int run(Options options) {
@@ -238,7 +238,7 @@ public final class AgentMain {
     return code;
   }
 
-  /** What the job names counts before this process's own variables. */
+  /** The job's variables override those of this process. */
   private static void watchNotices(
       Options options, JobSpec job, AgentHost agent, AtomicReference<LinkClient> link) {
     var variables = new HashMap<>(System.getenv());
@@ -269,7 +269,7 @@ public final class AgentMain {
     }
   }
 
-  /** The stored job of a run with several nodes is the line of the node that has stored it. */
+  /** In a run with several nodes, the stored job reflects the command line of the node that stored it. */
   private static NodeLine line(Options options, Optional<Settings> stored) {
     return stored
         .filter(job -> options.line().equals(NodeLine.NONE))
@@ -278,7 +278,7 @@ public final class AgentMain {
         .orElse(options.line());
   }
 
-  /** With a key of its own, which tells nothing of the link's. */
+  /** The transport has a key of its own, which reveals nothing of the link's key. */
   private static BulkTransport peers(Secret secret, Credentials credentials) {
     return BulkTransport.tcpAndAeron(
         secret.derive("peers"),
@@ -287,7 +287,7 @@ public final class AgentMain {
         credentials == null ? null : Tls.member(credentials));
   }
 
-  /** Null: all of the run is on this host. */
+  /** Returns null if the whole run is on this host. */
   private static Credentials credentials(Options options) throws IOException {
     if (options.credentials() != null) {
       return options.credentials();

@@ -55,7 +55,7 @@ final class BufferAllocator {
 
   /**
    * Allocates a rank's buffers ahead of its first snapshot, unless more than the pages of expected
-   * copies would have to be given up for them. That snapshot may free memory first.
+   * copies would have to be given up for them. That first snapshot may then free memory itself.
    */
   void prepare(
       WorkerId worker, FromWorker.Prepare request, SharedBuffers buffers, SnapshotPlaces places)
@@ -77,7 +77,7 @@ final class BufferAllocator {
     }
   }
 
-  /** Ranks that are still allocating count in full, so the answer errs towards no. */
+  /** Ranks that are still allocating count in full, so the answer errs towards false. */
   private boolean admits(
       WorkerId worker, FromWorker.Prepare request, long bytes, int wanted, SnapshotPlaces places)
       throws IOException {
@@ -90,7 +90,7 @@ final class BufferAllocator {
   }
 
   /**
-   * Returns the buffer for a snapshot that has been described; empty while all are being read.
+   * Returns the buffer for a snapshot that has been described; empty while all buffers are being read.
    *
    * @param bytes the size of one buffer
    */
@@ -129,7 +129,7 @@ final class BufferAllocator {
                 || buffers.count() > 1
                     && List.of(point.generation(), point.step()).equals(request.keeps());
     if (inPlace && buffers.holds(held::isHeld)) {
-      // All ranks have the copied step, so they need no other one in common.
+      // All ranks have the copied step, so they need no other step in common.
       Predicate<SnapshotPoint> kept = buffers.holds(held::isCopied) ? checkpoints::awaits : needed;
       var region = besideHeld(request, buffers, kept);
       if (region.isEmpty() && (request.last() || isBlockedForLong(worker))) {
@@ -150,7 +150,7 @@ final class BufferAllocator {
   }
 
   /**
-   * A first snapshot waits only for its own buffer. This allocates the other one, once that
+   * A first snapshot waits only for its own buffer. This method allocates the second buffer, once that
    * snapshot is complete.
    *
    * @throws IllegalStateException there is no space any more; the next snapshot tries again
@@ -162,7 +162,7 @@ final class BufferAllocator {
     }
   }
 
-  /** The last snapshot may replace a step that is on its way, since no other one follows. */
+  /** The last snapshot may replace a step that is still being copied, since no snapshot follows. */
   private Optional<SharedBuffers.Region> besideHeld(
       FromWorker.Reserve request, SharedBuffers buffers, Predicate<SnapshotPoint> kept) {
     var held = checkpoints.held();
@@ -208,7 +208,7 @@ final class BufferAllocator {
   }
 
   /**
-   * Before a snapshot: it goes to disk if the script has taken most of the room that it was left.
+   * Moves the next snapshot to disk if the script has taken most of the shared memory left for it.
    */
   void giveBack(WorkerId worker, SnapshotWriter writer, SnapshotPlaces places) {
     if (writer.isInMemory()

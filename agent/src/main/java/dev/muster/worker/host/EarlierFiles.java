@@ -28,8 +28,8 @@ import org.slf4j.LoggerFactory;
  * in place.
  *
  * @param working the working folder of the command
- * @param copiedBytesMax in all; too small: a model that is overwritten in place is lost, too large:
- *     each restart takes longer and fills the disk
+ * @param copiedBytesMax the limit for all copies; if too small, a model that is overwritten in place
+ *     is lost; if too large, each restart takes longer and fills the disk
  */
 record EarlierFiles(Path working, long copiedBytesMax) {
   private static final Logger LOG = LoggerFactory.getLogger(EarlierFiles.class);
@@ -39,7 +39,7 @@ record EarlierFiles(Path working, long copiedBytesMax) {
 
   private record Written(Path file, long bytes) {}
 
-  /** Keeps the files that were written since then in this folder, and returns a line about them. */
+  /** Keeps the files written after {@code since} in the folder {@code kept}; returns a message. */
   Optional<String> keep(Instant since, Path kept) {
     var files = writtenSince(since);
     files.sort(Comparator.comparingLong(Written::bytes));
@@ -87,13 +87,14 @@ record EarlierFiles(Path working, long copiedBytesMax) {
             LOG.warn("the search for the earlier attempt's files ends early, at {}", entry);
             return found;
           }
-          var is = Files.readAttributes(entry, BasicFileAttributes.class, NOFOLLOW_LINKS);
-          if (is.isDirectory() && Files.notExists(entry.resolve("job.conf"))) { // no run folder
+          var attributes = Files.readAttributes(entry, BasicFileAttributes.class, NOFOLLOW_LINKS);
+          // A folder with a job.conf is a run folder.
+          if (attributes.isDirectory() && Files.notExists(entry.resolve("job.conf"))) {
             folders.add(entry);
-          } else if (is.isRegularFile()
-              && is.size() > 0
-              && !is.lastModifiedTime().toInstant().isBefore(since)) {
-            found.add(new Written(entry, is.size()));
+          } else if (attributes.isRegularFile()
+              && attributes.size() > 0
+              && !attributes.lastModifiedTime().toInstant().isBefore(since)) {
+            found.add(new Written(entry, attributes.size()));
           }
         }
       } catch (IOException | DirectoryIteratorException e) {

@@ -80,7 +80,7 @@ public final class ElasticCommand {
     return Collections.indexOfSubList(command, LAUNCHER) > 0;
   }
 
-  /** For an executable Python script, such as the command of an installed package. */
+  /** Prepends the interpreter of an executable Python script, such as an installed package's command. */
   private static boolean addInterpreter(List<String> words) {
     var path = ProcessLauncher.findOnPath(words.getFirst());
     var shebang = SHEBANG.matcher(path == null ? "" : source(path));
@@ -109,7 +109,7 @@ public final class ElasticCommand {
     return IMPORTS_MUSTER.matcher(source).find() && CALLS_ELASTIC.matcher(source).find();
   }
 
-  /** Empty if it cannot be read; Python then reports why. */
+  /** Empty if the file cannot be read; Python then reports why. */
   private static String source(String file) {
     try (var in = Files.newInputStream(Path.of(file))) {
       return new String(in.readNBytes(SOURCE_BYTES_MAX), StandardCharsets.ISO_8859_1);

@@ -9,8 +9,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Prepares a node for the large shards that other nodes will send it: takes their pages, and has
- * the JVM compile the code that moves them. The pages are the first thing to go when memory is
+ * Prepares a node for the large shards that other nodes will send it: allocates their pages, and has
+ * the JVM compile the code that moves them. These pages are freed first when memory is
  * short. Any thread.
  */
 final class ExpectedCopies {
@@ -27,7 +27,7 @@ final class ExpectedCopies {
   private volatile Generation generation = Generation.NONE; // of this node's newest group
   private volatile int otherNodes;
   private volatile Share own = Share.NONE;
-  private boolean isWarm; // belongs to the background
+  private boolean isWarm; // used only by the background executor
 
   /**
    * Expects nothing yet.
@@ -63,13 +63,13 @@ final class ExpectedCopies {
     own = isCopied && shards.bytesEach >= HeldSnapshots.IN_PLACE_BYTES_MIN ? shards : Share.NONE;
   }
 
-  /** This node's partners will send shards like its own, into two buffers each. */
+  /** Prepares two buffers for each shard that the partners will send, sized like this node's shards. */
   void ofPartners() {
     int partners = Math.min(otherNodes, checkpoints.job().checkpoint().copies() - 1);
     prepare(new Share(partners * own.count, own.bytesEach), MemoryPlan.COPIES_MAX);
   }
 
-  /** This node would fetch these shards once, if it replaced another node. */
+  /** Prepares one buffer for each shard that this node would fetch if it replaced another node. */
   void ofLostNode(Share shards) {
     prepare(shards, 1);
   }

@@ -19,7 +19,7 @@ import org.slf4j.LoggerFactory;
 /**
  * A file beside the checkpoints that records at which step each generation began. From it a master
  * without a journal learns which numbers are taken, and which snapshots belong to steps that were
- * rolled back. A second file tells it why the checkpoints are in doubt, if they are. For one
+ * rolled back. A second file records why the checkpoints are in doubt, if they are. Used by one
  * thread, which may block.
  */
 final class GenerationStarts {
@@ -27,8 +27,8 @@ final class GenerationStarts {
   static final String FILE = "generations";
   static final String DOUBTS = "doubts";
 
-  /** Snapshots of generations before these are far behind the newest checkpoint. */
-  private static final int KEPT = 1000;
+  /** Snapshots of generations before the kept ones are much older than the newest checkpoint. */
+  private static final int STARTS_MAX = 1000;
 
   private final Supplier<Stores.Opened> storage;
 
@@ -36,7 +36,7 @@ final class GenerationStarts {
     this.storage = storage;
   }
 
-  /** Completes a listing. Without the starts it is worth nothing, and only names the problem. */
+  /** Adds the starts to a listing. If they cannot be read, the result only names the problem. */
   AgentEvent.CheckpointsListed addTo(AgentEvent.CheckpointsListed listed) {
     try {
       var lines = read();
@@ -53,7 +53,7 @@ final class GenerationStarts {
 
   /**
    * Adds the start of a group, unless a later generation is recorded already. A group that has yet
-   * to load a saved state gives up no later one: the master lowers its start after its first step.
+   * to load a saved state rolls back no later state: the master lowers the group's start after its first step.
    */
   void record(ToAgent.Form form) {
     long step = Math.max(form.startStep(), form.restore() == null ? 0 : newestStart());
@@ -93,7 +93,7 @@ final class GenerationStarts {
       var recorded = lines.isEmpty() ? List.<Long>of() : skipped(lines.getLast());
       var text =
           starts.stream()
-                  .skip(Math.max(0, starts.size() - KEPT))
+                  .skip(Math.max(0, starts.size() - STARTS_MAX))
                   .map(each -> each.generation().number() + " " + each.step())
                   .collect(Collectors.joining("\n"))
               + Objects.requireNonNullElse(skipped, recorded).stream()
@@ -114,7 +114,7 @@ final class GenerationStarts {
     }
   }
 
-  /** A generation's real start replaces a bound on it, and a bound only a higher one. */
+  /** A generation's real start replaces a bound on it, and a bound replaces only a higher step. */
   private static boolean replaces(Stored start, boolean bound, Stored last) {
     return last.generation().equals(start.generation())
         ? !bound || start.step() < last.step()

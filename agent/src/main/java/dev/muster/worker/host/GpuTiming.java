@@ -32,7 +32,7 @@ import org.slf4j.LoggerFactory;
  */
 final class GpuTiming {
   private static final Logger LOG = LoggerFactory.getLogger(GpuTiming.class);
-  private static final long LOOK_MS = 100;
+  private static final long POLL_MS = 100;
   private static final long LIMIT_NS = TimeUnit.MINUTES.toNanos(3);
 
   private final NodeId node;
@@ -41,7 +41,7 @@ final class GpuTiming {
   private final BooleanSupplier ranksStep;
   private final Executor thread =
       Executors.newSingleThreadExecutor(Thread.ofVirtual().name("gpu-timing").factory());
-  private GpusChecked newest; // null before the first; belongs to the thread
+  private GpusChecked newest; // null before the first check; used only by that thread
 
   /** Takes the folder of Muster's Python package, which may be null, and the workers' socket. */
   GpuTiming(NodeId node, Path python, Path socket, BooleanSupplier ranksStep) {
@@ -104,7 +104,7 @@ final class GpuTiming {
     return ExternalCommand.find("nvidia-smi").isPresent() || Files.exists(Path.of("/dev/kfd"));
   }
 
-  /** There, the check would take a GPU away from a program that does not wait for the lock. */
+  /** In exclusive mode, the check would take a GPU away from a program that does not wait for the lock. */
   private static boolean isAnyExclusive() throws IOException {
     var tool = ExternalCommand.find("nvidia-smi");
     return tool.isPresent()
@@ -132,7 +132,7 @@ final class GpuTiming {
     try {
       process.getOutputStream().close();
       long beganNs = System.nanoTime();
-      while (!process.waitFor(LOOK_MS, TimeUnit.MILLISECONDS)) {
+      while (!process.waitFor(POLL_MS, TimeUnit.MILLISECONDS)) {
         others.look(1);
         if (ranksStep.getAsBoolean() || System.nanoTime() - beganNs > LIMIT_NS) {
           LOG.info("the GPUs were not timed: training has begun, or the check took too long");

@@ -12,14 +12,14 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 
 /**
  * The steps that this node must not overwrite: the newest that has reached the peers of all nodes,
- * and the one on its way there. Any thread.
+ * and the step that is being copied to them. Any thread.
  *
  * <p>A large shard of a script stays in the buffer that its rank has written it to, so a node needs
- * two buffers for its own shards and two for those of its peer. Other shards are copied on their
+ * two buffers for its own shards and two for its peer's shards. Other shards are copied on their
  * own node as well, which never keeps their rank from saving.
  */
 final class HeldSnapshots {
-  /** A smaller shard is copied on its own node in no time. */
+  /** A smaller shard is quickly copied on its own node. */
   static final long IN_PLACE_BYTES_MIN = 32 << 20;
 
   private final SnapshotPlaces places;
@@ -58,7 +58,7 @@ final class HeldSnapshots {
     return inPlace.contains(name);
   }
 
-  /** Returns whether this node would lose a shard of the copied step with these snapshots. */
+  /** Returns whether this node needs these snapshots for a shard of the copied step. */
   boolean needs(String name) {
     return isInPlace(name)
         && SnapshotCensus.of(places).complete().stream()
@@ -73,8 +73,8 @@ final class HeldSnapshots {
   }
 
   /**
-   * Gives a new rank the buffers of one that has ended. They have to stay until the next round of
-   * copies, and buffers of its own would double the memory for that time.
+   * Gives a new rank the buffers of a rank that has ended. Those buffers have to stay until the next round of
+   * copies, and additional buffers would double the memory for that time.
    */
   void passOn(String successor) {
     for (String name = orphans.poll(); name != null; name = orphans.poll()) {

@@ -9,23 +9,23 @@ import java.util.TreeMap;
 
 /**
  * The {@link History} of each recent group on this node. A rank may begin before the step that its
- * master has chosen, so the lowest step that anything shows counts. Any thread.
+ * master has chosen, so the lowest step in any order or report counts. Any thread.
  */
 final class Histories {
   /** A state is written to storage at the latest a few generations after its own. */
-  private static final int KEPT = 1000;
+  private static final int GENERATIONS_MAX = 1000;
 
   private final TreeMap<Long, Long> starts = new TreeMap<>(); // by generation
   private long trained; // the newest generation that has saved; 0: none
 
-  /** Before the agent performs it. */
+  /** Called before the agent performs the action. */
   void observe(AgentAction action) {
     if (action instanceof AgentAction.Tell(var _, ToWorker.Form form)) {
       beganBy(form.generation(), form.startStep());
     }
   }
 
-  /** Before the agent acts on it. */
+  /** Called before the agent acts on the message. */
   void observe(FromWorker message) {
     switch (message) {
       case FromWorker.Recall recall -> beganBy(recall.generation(), recall.startStep());
@@ -42,14 +42,14 @@ final class Histories {
     return new History(generation, beganBy(generation, step));
   }
 
-  /** Returns that of the newest group that has saved, which proves that its state has loaded. */
+  /** Returns the history of the newest group that has saved, which proves that its state has loaded. */
   synchronized Optional<History> trained() {
     return Optional.ofNullable(starts.get(trained)).map(start -> new History(trained, start));
   }
 
   private synchronized long beganBy(long generation, long step) {
     long start = starts.merge(generation, step, Math::min);
-    if (starts.size() > KEPT) {
+    if (starts.size() > GENERATIONS_MAX) {
       starts.pollFirstEntry();
     }
     return start;

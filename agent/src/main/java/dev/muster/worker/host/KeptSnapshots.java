@@ -10,18 +10,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Limits how long snapshots that no run resumes from occupy a host's memory. Their own times tell
- * nothing, because writing to mapped memory does not renew them, so a file marks since when no
+ * Limits how long snapshots that no run resumes from occupy a host's memory. Their modification times are
+ * useless, because writing to mapped memory does not update them, so a file marks since when no
  * agent has used them.
  */
 final class KeptSnapshots {
-  /** Names a file from which the script of {@code muster slurm} learns what to remove. */
+  /** Names a file from which the script of {@code muster slurm} learns which folder to remove. */
   static final String NOTE_VARIABLE = "MUSTER_SHARED_NOTE";
 
   static final String UNUSED_SINCE = "unused-since";
 
   private static final Logger LOG = LoggerFactory.getLogger(KeptSnapshots.class);
-  private static final Duration KEPT = Duration.ofDays(1);
+  private static final Duration UNUSED_MAX = Duration.ofDays(1);
 
   private KeptSnapshots() {}
 
@@ -56,7 +56,7 @@ final class KeptSnapshots {
       Files.deleteIfExists(mark);
     } else if (Files.notExists(mark)) {
       unused(shared);
-    } else if (Files.getLastModifiedTime(mark).toInstant().plus(KEPT).isBefore(now)) {
+    } else if (Files.getLastModifiedTime(mark).toInstant().plus(UNUSED_MAX).isBefore(now)) {
       LOG.info("removing snapshots that no run has used for a day: folder={}", shared);
       Checkpoints.deleteTree(shared);
     }

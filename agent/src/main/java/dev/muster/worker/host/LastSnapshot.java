@@ -28,8 +28,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The newest snapshot of a run that ends without success. A master saves or keeps that of managed
- * workers. It does not follow the snapshots of other ranks, so their agent does both.
+ * The newest snapshot of a run that ends without success. A master stores or keeps the snapshot of managed
+ * workers. The master does not follow the snapshots of other ranks, so their agent does both.
  */
 public final class LastSnapshot {
   private static final Logger LOG = LoggerFactory.getLogger(LastSnapshot.class);
@@ -38,7 +38,7 @@ public final class LastSnapshot {
   /** Less than the time after which {@code muster run} kills an agent that shows no progress. */
   private static final Duration QUIET = Duration.ofSeconds(15);
 
-  private static final int ROUNDS_MAX = 20; // as long as a master saves for managed workers
+  private static final int PERIODS_MAX = 20; // as long as a master saves for managed workers
 
   private static final Comparator<SnapshotPoint> NEWER =
       Comparator.comparingLong(SnapshotPoint::generation).thenComparingLong(SnapshotPoint::step);
@@ -55,7 +55,7 @@ public final class LastSnapshot {
     this.folder = folder;
   }
 
-  /** Returns the step that an agent has made a checkpoint after the run's result; only once. */
+  /** Returns, only once, the step that an agent has stored as a checkpoint after the run's result. */
   public static OptionalLong takeSavedStep(RunFolder folder) throws IOException {
     var file = folder.root().resolve(FILE);
     var step = RunFiles.read(file, Long.class);
@@ -74,38 +74,39 @@ public final class LastSnapshot {
             () -> remains(mayWrite),
             Thread.ofPlatform().daemon().name("agent-last-snapshot")::start);
     try {
-      return awaitWhileBytesMove(work, QUIET, sign(folder, node));
+      return awaitWhileBytesMove(work, QUIET, progressFile(folder, node));
     } catch (IOException | ExecutionException | InterruptedException problem) {
       LOG.warn("the snapshots stay: cause={}", problem.toString());
       return true;
     }
   }
 
-  /** Returns the result, or true if there is none in time. Renews the sign after each round. */
-  static boolean awaitWhileBytesMove(Future<Boolean> work, Duration round, Path sign)
+  /** Returns the result, or true if there is none in time. Renews the progress file after each period. */
+  static boolean awaitWhileBytesMove(Future<Boolean> work, Duration period, Path progressFile)
       throws IOException, ExecutionException, InterruptedException {
-    for (int i = 0; i < ROUNDS_MAX; i++) {
+    for (int i = 0; i < PERIODS_MAX; i++) {
       long before = MovedBytes.total();
       try {
-        return work.get(round.toNanos(), TimeUnit.NANOSECONDS);
+        return work.get(period.toNanos(), TimeUnit.NANOSECONDS);
       } catch (TimeoutException slow) {
         if (MovedBytes.total() == before) {
           break;
         }
-        RunFiles.write(sign, System.currentTimeMillis() + 2 * round.toMillis());
+        RunFiles.write(progressFile, System.currentTimeMillis() + 2 * period.toMillis());
       }
     }
     return true;
   }
 
-  private static Path sign(RunFolder folder, NodeId node) {
+  private static Path progressFile(RunFolder folder, NodeId node) {
     return folder.agents().resolve(node + ".saves-until");
   }
 
   /** Returns whether the node's agent is in a slow write, and has lately made progress. */
   public static boolean isBeingWritten(RunFolder folder, NodeId node) {
     try {
-      return RunFiles.read(sign(folder, node), Long.class).orElse(0L) > System.currentTimeMillis();
+      return RunFiles.read(progressFile(folder, node), Long.class).orElse(0L)
+          > System.currentTimeMillis();
     } catch (IOException unreadable) {
       return false;
     }
@@ -133,7 +134,7 @@ public final class LastSnapshot {
     return !isStored(newest);
   }
 
-  /** Returns the newest step that all ranks of this node have; one may have died in a save. */
+  /** Returns the newest step that all ranks of this node have; a rank may have died in a save. */
   static Optional<List<Found>> newestWhole(List<Found> own) {
     long generation = own.stream().mapToLong(found -> found.point().generation()).max().orElse(0);
     var last = own.stream().filter(found -> found.point().generation() == generation).toList();
@@ -146,7 +147,7 @@ public final class LastSnapshot {
         .max(Comparator.comparing(shards -> shards.getFirst().point(), NEWER));
   }
 
-  /** Each node writes its shards, and the last one commits. */
+  /** Each node writes its shards, and the last node commits. */
   private void write(List<Found> shards) {
     var point = shards.getFirst().point();
     if (shards.size() < point.worldSize() && checkpoints.isDefaultStorage()) {

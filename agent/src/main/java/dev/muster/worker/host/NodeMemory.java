@@ -28,11 +28,11 @@ final class NodeMemory {
   private final AtomicBoolean watching = new AtomicBoolean();
 
   /**
-   * Creates it for one agent.
+   * Creates the memory gauge of one agent.
    *
    * @param ranks pids of the workers that have had a rank
-   * @param spares pids of the processes that wait for one
-   * @param sink has those ended
+   * @param spares pids of the processes that wait for a rank
+   * @param sink ends the spares
    */
   NodeMemory(
       LongSupplier availableBytes,
@@ -45,13 +45,13 @@ final class NodeMemory {
     this.sink = sink;
   }
 
-  /** Returns what snapshots may take. Between two steps, ranks on CPUs are below their peak. */
+  /** Returns the bytes that snapshots may take. Between two steps, ranks on CPUs are below their peak. */
   long forSnapshots(boolean onGpu) {
     long returning = onGpu ? 0 : ranks.get().stream().mapToLong(ProcessMemory::belowPeak).sum();
     return availableBytes.getAsLong() - returning - HostMemory.RESERVE_BYTES;
   }
 
-  /** Returns when their memory is free, or after a few seconds. */
+  /** Has the spares ended, and returns when their memory is free, or after a few seconds. */
   void giveUpSpares(String figures) {
     var ending = spares.get();
     sink.accept(new AgentEvent.MemoryShort(figures));
@@ -66,7 +66,7 @@ final class NodeMemory {
 
   /**
    * From now on gives up the spares before they and the ranks exhaust the memory. An unprivileged
-   * process gets no notice of that, so it looks again when the memory could be used up.
+   * process is not notified of low memory, so each poll is due when the memory could be used up.
    */
   void watch(ScheduledExecutorService timer) {
     if (!timer.isShutdown() && !watching.getAndSet(true)) {

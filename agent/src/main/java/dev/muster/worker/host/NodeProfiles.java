@@ -14,7 +14,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Reports the {@link NodeProfile} of a group's first node, and prepares a node without ranks by the
- * profile of another. One thread.
+ * profile of another node. One thread.
  */
 final class NodeProfiles {
   private static final Logger LOG = LoggerFactory.getLogger(NodeProfiles.class);
@@ -34,7 +34,7 @@ final class NodeProfiles {
     /** Returns the script's import profile; empty if there is none. */
     String imports();
 
-    /** Has a parent import what so many ranks of the job will import. */
+    /** Has a preload parent import the modules that {@code count} ranks of the job will import. */
     void expect(ToAgent.Welcome job, int count, String imports);
   }
 
@@ -42,8 +42,8 @@ final class NodeProfiles {
   private final Path shared;
   private final Ranks ranks;
   private final Consumer<ToMaster> master;
-  private ToAgent.Welcome welcome; // null before the first
-  private boolean isFirst; // of its newest group
+  private ToAgent.Welcome welcome; // null before the first welcome
+  private boolean isFirst; // whether this is the first node of its newest group
   private NodeProfile reported; // null: this master has none
   private ExpectedCopies.Share expected = ExpectedCopies.Share.NONE; // since the last group
 
@@ -54,7 +54,7 @@ final class NodeProfiles {
     this.master = master;
   }
 
-  /** Each renewal of the lease is the occasion to look whether the profile has changed. */
+  /** Follows the master's orders, and checks at each lease renewal whether the profile has changed. */
   void observe(ToAgent order) {
     switch (order) {
       case ToAgent.Welcome newest -> {

@@ -7,8 +7,8 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * The GPUs that a check has had to share. Processes take turns on a GPU, so its time there says
- * nothing. They are counted, because NVML may list the host's pids in a container. One thread.
+ * The GPUs that a check has had to share. Processes take turns on a GPU, so the check's time on a shared GPU means
+ * nothing. Processes are counted rather than identified, because NVML may list the host's pids in a container. One thread.
  */
 final class OtherGpuUsers implements AutoCloseable {
   private final DriverCalls calls = new DriverCalls(Duration.ofSeconds(5));
@@ -23,7 +23,7 @@ final class OtherGpuUsers implements AutoCloseable {
     }
   }
 
-  /** Notes the GPUs that have more than so many processes now. */
+  /** Notes the GPUs that have more processes now than the check's own. */
   void look(int own) {
     nvml.flatMap(driver -> calls.ask(() -> driver.withMoreProcesses(own)))
         .ifPresent(shared::addAll);

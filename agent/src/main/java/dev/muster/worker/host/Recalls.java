@@ -40,7 +40,7 @@ final class Recalls {
   /**
    * Reads nothing yet.
    *
-   * @param folderFor returns a folder that has room for so many bytes
+   * @param folderFor returns a folder that has room for the given number of bytes
    */
   Recalls(Pages pages, Checkpoints checkpoints, LongFunction<Path> folderFor) {
     this.pages = pages;
@@ -54,8 +54,8 @@ final class Recalls {
    */
   void supersede(long generation) {
     newestGeneration = generation;
-    generations.forEach((ring, of) -> {
-      if (of < generation) {
+    generations.forEach((ring, ringGeneration) -> {
+      if (ringGeneration < generation) {
         ring.cancel();
       }
     });
@@ -148,7 +148,7 @@ final class Recalls {
     return List.copyOf(wanted.values());
   }
 
-  /** What the worker has asked for in its file, and of these the whole, where there are any. */
+  /** Returns the parts that the worker's file asks for, and each tensor of {@code whole} that the source has. */
   private List<Wanted> parts(WorkerId worker, List<String> whole, StateSource source)
       throws IOException {
     var others = all(source).stream().filter(tensor -> whole.contains(tensor.name()));

@@ -22,11 +22,11 @@ import java.util.stream.Stream;
  * again after an interruption.
  *
  * @param place folder or URI
- * @param step from which the run is to continue; 0 to start over
+ * @param step the step from which the run is to resume; 0 to start over
  * @param returning the checkpoint of that step, if it has been set aside
  */
 public record Rewind(String place, long step, Optional<SetAside> returning) {
-  /** Among the {@link SmallFiles} of a location in which a run has ever been rewound. */
+  /** This file is among the {@link SmallFiles} of a location in which a run has ever been rewound. */
   public static final String DONE = "rewound";
 
   private static final String STARTS = GenerationStarts.FILE;
@@ -35,11 +35,11 @@ public record Rewind(String place, long step, Optional<SetAside> returning) {
   private static final Pattern STEP = Pattern.compile("steps? ([0-9]{1,18})");
 
   /**
-   * Sets aside every checkpoint that the run could prefer to that of the step.
+   * Sets aside every checkpoint that the run could prefer to the step's checkpoint.
    *
-   * @param highestGeneration that the run has had, if its storage may not show it; otherwise 0
-   * @param doubts about the run's result that its storage lacks
-   * @return their steps
+   * @param highestGeneration the run's highest generation, if its storage may not show it; otherwise 0
+   * @param doubts those doubts about the run's result that its storage lacks
+   * @return the steps that were set aside
    */
   public List<Long> apply(long highestGeneration, List<String> doubts) throws IOException {
     var storage = Storages.open(place);
@@ -61,8 +61,8 @@ public record Rewind(String place, long step, Optional<SetAside> returning) {
   }
 
   /**
-   * For a location with a copy of another run's checkpoint: takes over that run's doubts about the
-   * step, and the batches that it skips.
+   * Gives a location with a copy of another run's checkpoint that run's doubts about the
+   * step, and the batches that the run skips.
    */
   public void inherit(String source) throws IOException {
     for (var name : List.of(STARTS, DOUBTS)) {
@@ -135,7 +135,7 @@ public record Rewind(String place, long step, Optional<SetAside> returning) {
     }
   }
 
-  /** Returns whether a doubt may concern the state of a step: unless it names only later ones. */
+  /** Returns whether a doubt may concern the state of a step. It does unless it names only later steps. */
   static boolean concerns(String doubt, long step) {
     var first = STEP.matcher(doubt).results().mapToLong(at -> Long.parseLong(at.group(1))).min();
     return step > 0
@@ -143,8 +143,8 @@ public record Rewind(String place, long step, Optional<SetAside> returning) {
   }
 
   /**
-   * Returns whether a note of the ranks still holds after a rewind. Those about the job and its
-   * output folders do. All others are about how far training has come.
+   * Returns whether a note of the ranks still holds after a rewind. Notes about the job and its
+   * output folders do. All other notes are about how far training has come.
    */
   public boolean keeps(String note) {
     return step > 0 && note.matches("footprint.*|job-.*|earlier-checkpoints\\.json");

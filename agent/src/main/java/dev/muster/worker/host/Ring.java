@@ -23,12 +23,12 @@ import java.util.function.Consumer;
 import java.util.stream.IntStream;
 
 /**
- * Hands tensors to a rank through a few slots of shared memory, from which the rank copies into its
+ * Hands tensors to a rank through a few ring slots in shared memory, from which the rank copies into its
  * live tensors. Fresh pages for a whole state would cost several times as much as the copy. The
  * format is in docs/internals/worker-protocol.md. Any thread.
  *
  * <p>A rank that no longer listens causes an {@link UncheckedIOException}, because readers take an
- * {@link IOException} for a fault of the saved state.
+ * {@link IOException} for a defect of the saved state.
  */
 final class Ring implements AutoCloseable {
   private static final int SLOTS = 8;
@@ -59,7 +59,7 @@ final class Ring implements AutoCloseable {
     return SLOTS * slotBytes;
   }
 
-  /** Makes the slots in a new file, which is deleted once the rank has mapped it. */
+  /** Makes the ring slots in a new file, which is deleted once the rank has mapped it. */
   List<Target> offer(Path file) throws IOException {
     try (var channel =
         FileChannel.open(
@@ -106,7 +106,7 @@ final class Ring implements AutoCloseable {
     return bytes.toByteArray();
   }
 
-  /** Waits until the rank has copied everything, and has therefore returned all slots. */
+  /** Waits until the rank has copied everything, and has therefore returned all ring slots. */
   void drain() {
     for (int slot = 0; slot < SLOTS; slot++) {
       receive();
@@ -180,7 +180,7 @@ final class Ring implements AutoCloseable {
   }
 
   /**
-   * Runs of equal length and equal distance, which share a slot. The rank copies them in one call,
+   * Runs of bytes of equal length and equal distance, which share a ring slot. The rank copies them in one call,
    * so a tensor that was saved in columns does not cost a call for each row.
    */
   private final class Parcel implements Sink.Writer {
@@ -188,7 +188,7 @@ final class Ring implements AutoCloseable {
     private int slot;
     private long offset; // of the first run in the tensor
     private long runBytes;
-    private long runs; // 0: it has no slot
+    private long runs; // 0: the parcel has no ring slot
     private long stride;
 
     Parcel(int tensor) {

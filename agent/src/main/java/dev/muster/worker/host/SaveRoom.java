@@ -26,7 +26,7 @@ import org.slf4j.LoggerFactory;
 final class SaveRoom implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(SaveRoom.class);
 
-  /** For the script's small files, and the run's logs and journal. */
+  /** Leaves room for the script's small files, and the run's logs and journal. */
   private static final long SLACK_BYTES = 8L << 20;
 
   private static final long ALL_BYTES = Long.MAX_VALUE / 2;
@@ -67,7 +67,7 @@ final class SaveRoom implements AutoCloseable {
   private final AtomicBoolean saidDeleted = new AtomicBoolean();
   private volatile long stateBytes; // an estimate that saves listings; 0: none yet
   private volatile boolean exhausted;
-  private Future<?> next; // its thread only
+  private Future<?> next; // used only by the executor's thread
 
   SaveRoom(Supplier<Terms> terms, Consumer<String> say) {
     this.terms = terms;
@@ -93,9 +93,10 @@ final class SaveRoom implements AutoCloseable {
     long newest = catalog.newestValid(entries);
     long written = sizeOf(entries, shard.step());
     long state = Math.max(shard.stateBytes(), sizeOf(entries, newest));
-    long rest = Math.max(shard.bytes(), state - written);
-    var reserve = new Reserve(reserveBytes(Math.max(state, rest)), now.skips(), now.retention());
-    var decision = reserve.decide(entries, newest, shard.step(), storage.usableBytes() - rest);
+    long remaining = Math.max(shard.bytes(), state - written);
+    var reserve =
+        new Reserve(reserveBytes(Math.max(state, remaining)), now.skips(), now.retention());
+    var decision = reserve.decide(entries, newest, shard.step(), storage.usableBytes() - remaining);
     if (!decision.writes()) {
       throw new IOException(
           "a checkpoint of %s in %s would leave too little room for the script's own saves (%s are"
@@ -106,7 +107,7 @@ final class SaveRoom implements AutoCloseable {
     makeRoom(catalog, shard.history(), decision, now);
   }
 
-  /** The checkpoints or the terms have changed. */
+  /** Checks the free space again, since the checkpoints or the terms have changed. */
   void look() {
     try {
       thread.execute(this::watch);
@@ -115,13 +116,13 @@ final class SaveRoom implements AutoCloseable {
     }
   }
 
-  /** The script's save has failed, so it gets all that may be deleted from now on. */
+  /** The script's save has failed, so from now on every checkpoint that may be deleted makes room. */
   void exhaust() {
     exhausted = true;
     look();
   }
 
-  /** Looks again when the script could have reached the reserve. */
+  /** Checks the free space, and again when the script could have reached the reserve. */
   private void watch() {
     if (next != null) {
       next.cancel(false);
@@ -143,7 +144,7 @@ final class SaveRoom implements AutoCloseable {
     }
   }
 
-  /** Returns false if nothing is left to give. */
+  /** Deletes checkpoints for the reserve. Returns false if the reserve cannot be restored. */
   private boolean giveBack(CheckpointStorage storage, Terms now) throws IOException {
     if (now.trained().isEmpty()) {
       return false;

@@ -28,7 +28,7 @@ final class ScriptFirst implements AutoCloseable {
   private volatile Consumer<String> lines = LOG::info;
   private volatile boolean training;
   private volatile boolean finished;
-  private volatile long savedGeneration; // the newest of which a rank has saved
+  private volatile long savedGeneration; // the newest in which a rank has saved
   private volatile boolean asked; // the script saves through muster.checkpoint
   private volatile FromWorker.SavesFiles savesFiles; // the newest report; null: none
   private volatile Shortage explained; // since training last began
@@ -37,7 +37,7 @@ final class ScriptFirst implements AutoCloseable {
     this.checkpoints = checkpoints;
   }
 
-  /** From now on the user reads these lines. */
+  /** Sends the lines for the user to this consumer from now on. */
   void sayTo(Consumer<String> user) {
     lines = user;
   }
@@ -70,7 +70,7 @@ final class ScriptFirst implements AutoCloseable {
 
   /**
    * Whether a checkpoint is skipped rather than written into the script's reserve. A master counts
-   * on the checkpoints of managed workers, and a user on those in a location that they have named.
+   * on the checkpoints of managed workers, and a user on the checkpoints in a location that the user has named.
    */
   static boolean skips(boolean managed, boolean isDefaultStorage, boolean isPeriodic) {
     return isPeriodic && !managed && isDefaultStorage;
@@ -104,7 +104,7 @@ final class ScriptFirst implements AutoCloseable {
     }
   }
 
-  /** A rank of a plain command wants its snapshot on storage. */
+  /** A rank of an unmanaged command wants its snapshot on storage. */
   void requested(FromWorker.Persist request) {
     if (!Boolean.TRUE.equals(request.optional())) {
       asked = true;
@@ -114,18 +114,18 @@ final class ScriptFirst implements AutoCloseable {
     }
   }
 
-  /** Before the agent performs it. */
+  /** Called before the agent performs the action. */
   void observe(AgentAction action) {
     switch (action) {
       case AgentAction.Tell(var _, ToWorker.Form _) -> trains();
       case AgentAction.Tell(var _, ToWorker.Halt _), AgentAction.Tell(var _, ToWorker.SaveLast _) ->
           training = false;
-      case AgentAction.Signal _ -> plainRankEnds();
+      case AgentAction.Signal _ -> unmanagedRankEnds();
       default -> {}
     }
   }
 
-  /** Before the agent's core gets it. */
+  /** Called before the agent's core gets the event. */
   void observe(AgentEvent event) {
     switch (event) {
       case AgentEvent.Said(var _, FromWorker.SavesFiles files) -> {
@@ -135,12 +135,12 @@ final class ScriptFirst implements AutoCloseable {
         }
       }
       case AgentEvent.Said(var _, FromWorker.Failed failed) when hasScript() -> {
-        plainRankEnds();
+        unmanagedRankEnds();
         Shortage.in(String.valueOf(failed.error())).ifPresent(this::failedOf);
       }
       case AgentEvent.Said(var _, FromWorker.Saved saved) -> saved(saved);
       case AgentEvent.Said(var _, FromWorker.Finished _) -> finished = true;
-      case AgentEvent.WorkerEnded _ -> plainRankEnds();
+      case AgentEvent.WorkerEnded _ -> unmanagedRankEnds();
       case AgentEvent.StopRequested _ -> training = false;
       default -> {}
     }
@@ -161,13 +161,13 @@ final class ScriptFirst implements AutoCloseable {
     }
   }
 
-  private void plainRankEnds() {
+  private void unmanagedRankEnds() {
     if (hasScript() && !checkpoints.job().worker().managed()) {
       training = false;
     }
   }
 
-  /** The line comes before the failure, which may end the run. */
+  /** Explains the shortage before the failure is reported, which may end the run. */
   private void failedOf(Shortage shortage) {
     if (explained == shortage) {
       return;

@@ -33,7 +33,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * From snapshots to checkpoints; blocks for as long as the storage takes. The shards of one step
+ * Writes snapshots as checkpoints; blocks for as long as the storage takes. The shards of one step
  * may be written at the same time.
  */
 final class Shards {
@@ -46,10 +46,10 @@ final class Shards {
   /** More than the slack of {@link SaveRoom} and {@link SpaceReclaimer}. */
   private static final long SLACK_BYTES = 32 << 20;
 
-  /** A cut of a large state starts the streams by itself, so these never have to. */
+  /** A cut of a large state starts the streams by itself, so this pool never has to. */
   private static final TransferPool CUTS = new TransferPool("shards", 16, 0, Long.MAX_VALUE);
 
-  /** Called before a shard is written; throws if it is not to be. */
+  /** Called before a shard is written; throws if the shard must not be written. */
   interface Admission {
     void admit(SnapshotPoint point, long bytes) throws IOException;
   }
@@ -85,7 +85,7 @@ final class Shards {
         a.worker(), a.generation(), a.step(), Medium.STORAGE, problem, passed);
   }
 
-  /** Returns what was written; empty: the snapshot is gone. */
+  /** Returns the point of the written snapshot; empty if the snapshot is gone. */
   private static Optional<SnapshotPoint> write(
       SnapshotPlaces places,
       String name,
@@ -106,7 +106,7 @@ final class Shards {
     }
   }
 
-  /** Shards take turns unless the storage has room for all and for a script's reserve. */
+  /** Shards take turns unless the storage has room for all of them and for a script's reserve. */
   private static void write(
       PinnedSnapshot snapshot,
       int shard,
@@ -120,7 +120,7 @@ final class Shards {
     long bytes = Persist.sizeBytes(snapshot, shard);
     long reserveBytes = 2 * bytes * snapshot.point().worldSize() + SLACK_BYTES;
     try (var _ = storage.claims().claim(bytes, () -> storage.get().usableBytes() - reserveBytes)) {
-      synchronized (storage.commits()) { // it may read a manifest, and delete checkpoints
+      synchronized (storage.commits()) { // admission may read a manifest, and delete checkpoints
         admission.admit(snapshot.point(), bytes);
       }
       long beganNs = System.nanoTime();
@@ -147,8 +147,8 @@ final class Shards {
   }
 
   /**
-   * Writes a snapshot's share and commits the step once all of its group have done so: no rank has
-   * to know which one comes last.
+   * Writes a snapshot's share and commits the step once all ranks of its group have written theirs: no rank has
+   * to know which rank comes last.
    *
    * @param committed called if this share was the last
    * @return the problem, empty when there is none
@@ -166,7 +166,7 @@ final class Shards {
     long step = request.step();
     try {
       if (Boolean.TRUE.equals(request.optional()) && isCommitted(storage, run, step, generation)) {
-        return ""; // a round of the master has written it
+        return ""; // the master's checkpoint round has written it
       }
       var written =
           write(places, name, generation, step, storage, run, job.checkpoint(), admission);
@@ -193,7 +193,7 @@ final class Shards {
     }
   }
 
-  /** Writes shards of a state whose group is over, from any snapshots of it. */
+  /** Writes shards of a state whose group is over, from any snapshots of that state. */
   static AgentEvent salvage(
       SnapshotPlaces places,
       Stores.Opened storage,
@@ -220,7 +220,7 @@ final class Shards {
     return new AgentEvent.Salvaged(order.order(), problem);
   }
 
-  /** A peer's copy, or a copy of its own, may be whole where the snapshot itself is not. */
+  /** A peer's copy, or this node's own copy, may be intact where the snapshot itself is not. */
   private static void salvage(
       SnapshotPlaces places,
       Stores.Opened storage,
@@ -265,7 +265,7 @@ final class Shards {
     return new IOException("the snapshot of " + point + " is gone");
   }
 
-  /** Makes the shards of a step a checkpoint, then removes the ones that are too old. */
+  /** Makes the shards of a step a checkpoint, then removes the checkpoints that are too old. */
   static AgentEvent.CheckpointCommitted commit(
       Stores.Opened storage, String run, AgentAction.CommitCheckpoint a) {
     String problem = "";
@@ -294,7 +294,7 @@ final class Shards {
       if (!steps.isEmpty()) {
         storage.say(setAsideLine(steps, catalog.listSetAside(), storage.place()));
       }
-    } catch (IOException e) { // retention does not see them, and the next commit tries again
+    } catch (IOException e) { // retention ignores those checkpoints; the next commit retries
       LOG.warn("cannot set the checkpoints of another history aside: reason={}", why(e));
     }
     prune(new Catalog(storage.get()), history, job.checkpoint());
@@ -308,7 +308,7 @@ final class Shards {
             steps, MemoryPlan.size(all.stream().mapToLong(SetAside::sizeBytes).sum()), place);
   }
 
-  /** What a run has on storage; of many, the newest. Damage shows when one is read. */
+  /** Lists a run's newest checkpoints. Damage shows only when a checkpoint is read. */
   static AgentEvent.CheckpointsListed list(Stores.Opened storage, String run) {
     var stored = new ArrayList<ToMaster.Stored>();
     String problem = "";
@@ -341,7 +341,7 @@ final class Shards {
     }
   }
 
-  /** Ones that cannot be removed cost space, not the checkpoint. */
+  /** Removes old checkpoints. A failure costs space, but does not fail the new checkpoint. */
   private static void prune(Catalog catalog, History history, JobSpec.Checkpoint settings) {
     try {
       catalog.prune(retention(settings), history, 0);

@@ -7,7 +7,7 @@ import java.util.concurrent.ConcurrentHashMap;
 
 /**
  * Opens a saved state once for all ranks that read it at the same time. The table of contents of a
- * large one takes tens of megabytes, and a snapshot has room for only so many readers. Any thread.
+ * large state takes tens of megabytes, and a snapshot has room for a limited number of readers. Any thread.
  */
 final class SharedSources {
   private final Map<Object, Shared> open = new ConcurrentHashMap<>();
@@ -17,7 +17,7 @@ final class SharedSources {
     StateSource open() throws IOException;
   }
 
-  /** Reads from it. */
+  /** Reads from the open state. */
   interface Reader {
     void read(StateSource source) throws IOException;
   }
@@ -43,7 +43,7 @@ final class SharedSources {
   /**
    * Reads a state; its last reader closes it.
    *
-   * @param key equal only if the opener would find the same
+   * @param key equal only if the opener would find the same state
    */
   void read(Object key, Opener opener, Reader reader) throws IOException {
     var shared =

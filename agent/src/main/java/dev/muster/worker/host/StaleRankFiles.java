@@ -16,7 +16,7 @@ final class StaleRankFiles {
   private StaleRankFiles() {}
 
   /**
-   * Removes them if the snapshots of this host are marked only as those of other runs. An agent
+   * Removes the ranks' files if the marks of this host's snapshots name only other runs. An agent
    * marks its snapshots after this call, and before it starts a process.
    */
   static void remove(Path shared, String run) throws IOException {
@@ -32,7 +32,7 @@ final class StaleRankFiles {
     }
   }
 
-  /** Removes them if this host has no agent and no snapshots, whose mark would name their run. */
+  /** Removes the ranks' files if this host has no agent and no snapshots, whose mark would name their run. */
   static void removeIfUnowned(Path shared) throws IOException {
     var entries = entries(shared);
     if (entries.stream().noneMatch(StaleRankFiles::isOfAgent)) {

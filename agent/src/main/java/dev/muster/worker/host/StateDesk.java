@@ -82,7 +82,7 @@ final class StateDesk implements AutoCloseable {
     return copies;
   }
 
-  /** Whether the message was for this desk; any thread. */
+  /** Handles a message about saved state, and returns false for any other; any thread. */
   boolean takes(WorkerId worker, FromWorker message) {
     checkpoints.histories().observe(message);
     boolean reads = message instanceof FromWorker.FindState || message instanceof FromWorker.Recall;
@@ -116,7 +116,7 @@ final class StateDesk implements AutoCloseable {
     };
   }
 
-  /** For work that may allocate a buffer, or reads one. */
+  /** Runs work that allocates or reads a buffer near the worker's GPU. */
   private boolean nearGpu(WorkerId worker, Runnable work) {
     return inParallel(
         worker,
@@ -127,19 +127,19 @@ final class StateDesk implements AutoCloseable {
         });
   }
 
-  /** After this worker's earlier requests, and concurrently with those of others. */
+  /** Runs the work after this worker's earlier requests, and concurrently with other workers' requests. */
   private boolean inParallel(WorkerId worker, Runnable work) {
     queue.inBatch(SAVES, worker, work);
     return true;
   }
 
-  /** After all earlier requests. */
+  /** Runs the work after all earlier requests. */
   private boolean execute(Runnable work) {
     queue.alone(work);
     return true;
   }
 
-  /** At the same time as the other recalls of that state, but never as a save: it rolls back. */
+  /** Runs concurrently with the other recalls of that state, but never with a save, because a recall rolls snapshots back. */
   private boolean resume(WorkerId worker, FromWorker.Recall m) {
     recalls.supersede(m.generation());
     if (m.prefixes() != null) { // a rank that saves files rolls nothing back
@@ -154,7 +154,7 @@ final class StateDesk implements AutoCloseable {
     return checkpoints.snapshotsOf(worker);
   }
 
-  /** Snapshots of ranks that have ended. Those of living ranks move with their next one. */
+  /** Moves the snapshots of ended ranks to disk. A living rank moves with its next snapshot. */
   private void leaveSharedMemory() {
     copies.giveUp();
     var places = checkpoints.places();
@@ -298,7 +298,7 @@ final class StateDesk implements AutoCloseable {
 
   private synchronized void rollBack(WorkerId worker, FromWorker.Recall m) {
     if (checkpoints.isNamedByPlace(worker) && !checkpoints.snapshots().isEmpty()) {
-      writer(worker); // it goes on with the snapshots of a process before it
+      writer(worker); // the worker continues with the snapshots of its predecessor
     }
     writers.values().forEach(w -> w.rollBack(m.restoreGeneration(), m.startStep()));
   }
@@ -307,7 +307,7 @@ final class StateDesk implements AutoCloseable {
     return LocalMessage.stateFile(pages.file(worker));
   }
 
-  /** Without room in shared memory a state lies on disk, with a link in its place. */
+  /** Without room in shared memory a state is stored on disk, with a link in its place. */
   private static void remove(Path file) throws IOException {
     if (Files.isSymbolicLink(file)) {
       Files.deleteIfExists(Files.readSymbolicLink(file));
@@ -315,7 +315,7 @@ final class StateDesk implements AutoCloseable {
     Files.deleteIfExists(file);
   }
 
-  /** Releases an ended worker's snapshots. They stay, and may now be read or removed by others. */
+  /** Releases an ended worker's snapshots. They stay, and may now be read or removed. */
   void ended(WorkerId worker) {
     execute(() -> {
       allocator.ended(worker);

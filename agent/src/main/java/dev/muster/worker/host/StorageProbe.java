@@ -24,7 +24,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Shows the master which checkpoint storage this node sees. The first node that checks a folder
- * creates a file with a random identity there, and the others read it. An exclusive create goes to
+ * creates a file with a random identity there, and the other nodes read it. An exclusive create goes to
  * the server of a network file system, whereas a listing may come from a stale cache.
  */
 final class StorageProbe implements AutoCloseable {
@@ -38,7 +38,7 @@ final class StorageProbe implements AutoCloseable {
   private final ExecutorService thread =
       Executors.newSingleThreadExecutor(
           Thread.ofPlatform().daemon().name("agent-storage-check").factory());
-  private Path created; // by this node, for the newest check; null if by another
+  private Path created; // this node's file for the newest check; null if another node made it
 
   StorageProbe(NodeId node, Checkpoints checkpoints, Supplier<? extends Transport> master) {
     this.node = node;
@@ -101,8 +101,8 @@ final class StorageProbe implements AutoCloseable {
       return own;
     } catch (FileAlreadyExistsException exists) {
       // A read-only mount also reports that the file exists.
-      var trial = folder.resolve(".muster-check-" + own);
-      Files.delete(Files.createFile(trial));
+      var writeProbe = folder.resolve(".muster-check-" + own);
+      Files.delete(Files.createFile(writeProbe));
       return read(file, own.length());
     }
   }

@@ -9,7 +9,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tells the user what the checkpoints show about their storage: that a stop could not save in time,
+ * Warns the user about the checkpoint storage: that a stop could not save in time,
  * or that deleted checkpoints still cost money. Any thread.
  */
 final class StorageWarnings {

@@ -10,12 +10,12 @@ import java.util.UUID;
 import java.util.regex.Pattern;
 
 /**
- * What the ranks of a named run note about their script. It is kept beside the checkpoints, since a
+ * The notes of a named run's ranks about their script. They are kept beside the checkpoints, since a
  * requeue may bring the run to hosts without its run folders. The ranks sign their notes
- * themselves; they are encrypted here, since they have paths from the script's arguments. Blocks
+ * themselves; the notes are encrypted here, since they contain paths from the script's arguments. Blocks
  * for as long as the storage takes; any thread.
  *
- * @param runId keeps a later run in the same location from reading them
+ * @param runId keeps a later run in the same location from reading the notes
  * @param sealing null where all workers are threads of this JVM
  */
 record StoredNotes(Stores.Opened storage, String runId, Sealing sealing) {
@@ -26,7 +26,7 @@ record StoredNotes(Stores.Opened storage, String runId, Sealing sealing) {
   /** These notes describe the job, so they outlast a rewind, which gives the run another id. */
   private static final String OF_JOB = "job-";
 
-  /** Returns how the files of a run's notes begin. */
+  /** Returns the prefix of the file names of a run's notes. */
   static String prefixOf(String runId) {
     return UUID.nameUUIDFromBytes(runId.getBytes(StandardCharsets.UTF_8)) + ".";
   }
@@ -52,7 +52,7 @@ record StoredNotes(Stores.Opened storage, String runId, Sealing sealing) {
     }
   }
 
-  /** A note of an earlier release is not encrypted. The rank ignores one that is neither. */
+  /** A note of an earlier release is not encrypted. A note that cannot be decrypted is returned as it is, and the rank checks its signature. */
   private String opened(byte[] stored) {
     var text = new String(stored, StandardCharsets.UTF_8);
     return Optional.ofNullable(sealing)

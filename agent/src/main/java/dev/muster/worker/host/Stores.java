@@ -16,7 +16,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
 import java.util.function.Consumer;
 
-/** Keeps the storages of this process open: one of an object store holds a client. Any thread. */
+/** Keeps the storages of this process open, because an object store's storage holds a client. Any thread. */
 final class Stores {
   private final ConcurrentMap<String, Opened> open = new ConcurrentHashMap<>();
   private final Histories histories = new Histories();
@@ -24,7 +24,7 @@ final class Stores {
   private volatile String runId; // null unless the run is named
   private volatile Secret secret; // null where all workers are threads of this JVM
 
-  /** Opened at its first use, where the failure belongs. */
+  /** A storage that is opened at its first use, so that the user of the storage gets any failure. */
   final class Opened {
     private final String place;
     private final SpaceClaims claims = new SpaceClaims();
@@ -53,7 +53,7 @@ final class Stores {
     /**
      * Opens a checkpoint for a script, which unpickles parts of it.
      *
-     * @throws IOException it is not there, damaged, or not signed by this run
+     * @throws IOException the checkpoint is missing, damaged, or not signed by this run
      */
     CheckpointSource signed(long step, long generation, RunFolder folder) throws IOException {
       var source = CheckpointSource.open(get(), step, generation);
@@ -81,7 +81,7 @@ final class Stores {
     /**
      * Returns the checkpoints of this place.
      *
-     * @throws IOException no such place can be
+     * @throws IOException the place cannot be opened
      */
     synchronized CheckpointStorage get() throws IOException {
       if (storage == null) {

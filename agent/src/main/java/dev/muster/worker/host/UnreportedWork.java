@@ -15,7 +15,7 @@ final class UnreportedWork {
   private static final long INTERVAL_NS = 250_000_000L;
   private static final int LOOKS_PER_START = 16;
 
-  /** One call cannot be told from a spinning wait, so it gets as long as PyTorch would wait. */
+  /** A long call cannot be distinguished from a spinning wait, so it gets as long as PyTorch would wait. */
   private static final long CALL_NS_MAX = TimeUnit.MINUTES.toNanos(30);
 
   private final long startIntervalNs;
@@ -23,7 +23,7 @@ final class UnreportedWork {
   private final LongFunction<ProcessUsage> withDescendants;
   private long lookedNs;
   private long missedNs; // the report that was due at the last look
-  private ProcessUsage before; // null: the last look did not ask
+  private ProcessUsage before; // null: the last look did not measure
 
   UnreportedWork(
       long startTimeoutNs,

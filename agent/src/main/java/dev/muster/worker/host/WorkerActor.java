@@ -28,14 +28,14 @@ import org.slf4j.LoggerFactory;
  * Owns the start, the socket, the output and the exit of one worker process, and reports them to
  * the agent's core, which makes all decisions.
  *
- * <p>After an exception, Pekko restarts the actor. The new one cannot know what the worker was
+ * <p>After an exception, Pekko restarts the actor. The new actor cannot know what the worker was
  * told, so it only kills the process and reports its exit. The rank is then replaced like any other
- * that has died.
+ * dead rank.
  */
 final class WorkerActor {
   private static final Logger LOG = LoggerFactory.getLogger(WorkerActor.class);
   private static final String FAILED = "its actor in the agent has failed; see the agent's log";
-  private static final Duration LAST_WORDS = Duration.ofMillis(500);
+  private static final Duration LAST_MESSAGES_WAIT = Duration.ofMillis(500);
   private static final Exit KILLED = Exit.signal(9);
 
   sealed interface Command {}
@@ -63,7 +63,7 @@ final class WorkerActor {
 
   private record Exited(Exit exit, long noticedNs) implements Command {}
 
-  /** What the workers of a node share. Called from the threads of all their actors. */
+  /** The services that the workers of a node share. Called from the threads of all their actors. */
   interface Node {
     void post(AgentEvent event);
 
@@ -80,7 +80,7 @@ final class WorkerActor {
 
     ExitEvidence evidence(long oomKillsAtLaunch);
 
-    /** Frees what the worker had, and returns the last step that it has applied. */
+    /** Frees the worker's resources, and returns the last step that it has applied. */
     long release(WorkerId id);
 
     /** The process and its descendants are gone. */
@@ -97,7 +97,7 @@ final class WorkerActor {
   private LocalConnection connection; // null: there is none
   private AgentAction.Signal pending; // until the process runs
   private boolean hasFinished;
-  private boolean speaks; // it has said hello and was not dismissed, so it reports its own errors
+  private boolean speaks; // connected and not dismissed, so the worker reports its own errors
 
   private WorkerActor(
       ActorContext<Command> context, WorkerProcess process, WorkerLauncher launcher, Node node) {
@@ -146,8 +146,8 @@ final class WorkerActor {
         record(exited);
         node.exited(id);
         serve();
-        if (connection != null) { // another process holds its socket, and may have more to say
-          context.scheduleOnce(LAST_WORDS, self, new Close());
+        if (connection != null) { // another process holds the socket, and may send more
+          context.scheduleOnce(LAST_MESSAGES_WAIT, self, new Close());
         }
       }
       case Close _ -> {
@@ -258,7 +258,7 @@ final class WorkerActor {
   }
 
   private void heard(FromWorker message) {
-    if (message instanceof FromWorker.Ready) { // its life sign, if it has one, is in its page now
+    if (message instanceof FromWorker.Ready) { // a liveness futex is in the control page by now
       DeathWatch.start(node.page(id), process.pid, (exit, ns) -> self.tell(new Dying(exit, ns)));
     }
     hasFinished |= message instanceof FromWorker.Finished;

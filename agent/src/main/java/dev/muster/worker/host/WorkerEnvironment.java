@@ -21,8 +21,8 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * Environment variables of workers: docs/internals/worker-protocol.md for managed ones, those of
- * torchrun for plain commands. What the job sets itself wins. One thread.
+ * Environment variables of workers: docs/internals/worker-protocol.md for managed workers, and
+ * torchrun's variables for unmanaged commands. The job's own variables take precedence. One thread.
  */
 final class WorkerEnvironment {
   static final int FIRST_PORT = 20_000;
@@ -44,7 +44,7 @@ final class WorkerEnvironment {
   /**
    * Creates the environment for a host's workers.
    *
-   * @param inherited what processes get from this one
+   * @param inherited the variables that workers inherit from this process
    * @param python folder of the package that scripts import; null: none
    */
   WorkerEnvironment(Map<String, String> inherited, Path python) {
@@ -52,9 +52,9 @@ final class WorkerEnvironment {
   }
 
   /**
-   * With the network interface of the run.
+   * Creates the environment with the network interface of the run.
    *
-   * @param card on which gloo and NCCL listen; empty: they choose
+   * @param card the interface on which gloo and NCCL listen; empty: they choose
    */
   WorkerEnvironment(Map<String, String> inherited, Path python, Optional<String> card) {
     this.inherited = inherited;
@@ -63,13 +63,13 @@ final class WorkerEnvironment {
     this.nccl = new NcclInterface(inherited);
   }
 
-  /** Else gloo takes the address of the host's name, which may be a loopback or a public one. */
+  /** Names the interface. Otherwise gloo takes the address of the host's name, which may be a loopback or a public one. */
   private void interfaces(Map<String, String> all, JobSpec job) {
     card.ifPresent(name -> {
       putUnlessSet(all, "GLOO_SOCKET_IFNAME", name);
       var ofShell = inherited.getOrDefault(NCCL_CONF, "");
       if (!nccl.leftToNccl(name, job.worker().environment().getOrDefault(NCCL_CONF, ofShell))) {
-        putUnlessSet(all, NcclInterface.VARIABLE, "=" + name); // not all that begin with it
+        putUnlessSet(all, NcclInterface.VARIABLE, "=" + name); // "=": this exact name only
       }
     });
   }
@@ -105,7 +105,7 @@ final class WorkerEnvironment {
     }
   }
 
-  /** Its trainer opens the files of the run: by the locale with which this JVM finds them. */
+  /** A Java trainer opens the run's files, and needs the locale with which this JVM finds them. */
   private void ofJvm(Map<String, String> all) {
     threads(all);
     if (inherited.containsKey("LC_ALL")) {
@@ -120,7 +120,7 @@ final class WorkerEnvironment {
   }
 
   /**
-   * All that torchrun sets, and what a rank needs that tells its steps.
+   * Returns all variables that torchrun sets, and those that a rank needs to report its steps.
    *
    * @param logs folder of this process
    */
@@ -132,7 +132,7 @@ final class WorkerEnvironment {
     all.put("MUSTER_SOCKET", socket.toString());
     all.put("MUSTER_TOKEN", token);
     all.put("MUSTER_GENERATION", Long.toString(place.generation().number()));
-    all.put("MUSTER_PLAIN", token); // of this process: others inherit the variables above
+    all.put("MUSTER_PLAIN", token); // marks this process; children inherit the variables above
     put(all, "RANK", place.rank());
     localRank(place.localRank(), job, all);
     put(all, "WORLD_SIZE", place.worldSize());
@@ -161,7 +161,7 @@ final class WorkerEnvironment {
     return all;
   }
 
-  /** After the folders that the user names, so that their own package wins. */
+  /** Adds Muster's package after the user's folders, so that the user's own copy takes precedence. */
   private void addPython(Map<String, String> all) {
     if (python != null) {
       var users = all.getOrDefault(PYTHON_PATH, inherited.getOrDefault(PYTHON_PATH, ""));
@@ -170,7 +170,7 @@ final class WorkerEnvironment {
   }
 
   /**
-   * Makes the Python of a plain rank load {@code muster_hooks}, which takes both variables out of
+   * Makes the Python of an unmanaged rank load {@code muster_hooks}, which takes both variables out of
    * the script's environment again.
    *
    * @param hook folder of its {@code sitecustomize}
@@ -192,7 +192,7 @@ final class WorkerEnvironment {
     }
   }
 
-  /** With a virtual one each rank sees its own GPU alone, as the first. */
+  /** With a virtual local rank, each rank sees only its own GPU, as device 0. */
   private void localRank(int localRank, JobSpec job, Map<String, String> all) {
     if (!ScriptStart.of(job.worker()).virtualLocalRank()) {
       put(all, "LOCAL_RANK", localRank);
@@ -207,7 +207,7 @@ final class WorkerEnvironment {
   }
 
   /**
-   * What hides failed GPUs from a process. It overrides the job's own setting, of which the sound
+   * Returns the variable that hides failed GPUs from a process. It overrides the job's own setting, of which the sound
    * GPUs are a part.
    *
    * @param place null for a managed worker
@@ -233,7 +233,7 @@ final class WorkerEnvironment {
     return words;
   }
 
-  /** Where a script leaves what it died of ({@code torch.distributed.elastic}'s record). */
+  /** Returns the file for a script's fatal error ({@code torch.distributed.elastic}'s record). */
   static Path errorFile(Path logs) {
     return logs.resolve("error.json").toAbsolutePath();
   }
@@ -245,7 +245,7 @@ final class WorkerEnvironment {
     }
   }
 
-  /** Where the ranks meet, and who serves it. */
+  /** Sets the address of the ranks' store, and whether the agent serves it. */
   private void store(RunId run, Place place, Map<String, String> all) {
     int colon = place.store().lastIndexOf(':');
     boolean served = colon >= 0 && !place.store().endsWith(":0");
@@ -265,9 +265,9 @@ final class WorkerEnvironment {
   }
 
   /**
-   * The same for all ranks of a generation, another one for the next, so that a late rank cannot
-   * reach the wrong group. With all ranks here it is a port that is free now; over several nodes
-   * one that all agents compute alike.
+   * Returns the same port for all ranks of a generation, and another for the next generation, so that a late rank cannot
+   * reach the wrong group. On one node the port is any free port; on several nodes,
+   * all agents compute the same port.
    */
   private int port(RunId run, Place place) {
     if (!place.generation().equals(portOf)) {

@@ -20,8 +20,8 @@ import java.util.function.Supplier;
 import java.util.function.ToLongFunction;
 
 /**
- * Shows people on other hosts what workers printed on this one, and where their threads are. It is
- * asked over the agent's link, and decides nothing; all else goes on to the agent.
+ * Serves the output and the stacks of this host's workers to users on other hosts. Requests
+ * come over the agent's link; all other messages pass on to the agent.
  */
 final class WorkerOutputServer implements AgentLinkHandler {
   private static final int PIECE_BYTES = 64 << 10;
@@ -63,7 +63,7 @@ final class WorkerOutputServer implements AgentLinkHandler {
     }
   }
 
-  /** A piece, however much there is. A negative place counts from the end. */
+  /** Returns at most one piece of the log. A negative offset counts from the end. */
   ToMaster.OutputRead answer(ToAgent.ReadOutput wanted) {
     var name = wanted.worker().toString().replace('/', '-');
     var file = logs.resolve(name).resolve(wanted.errors() ? "stderr.log" : "stdout.log");
@@ -82,7 +82,7 @@ final class WorkerOutputServer implements AgentLinkHandler {
     }
   }
 
-  /** As much of it as an answer holds. */
+  /** Returns as much of the worker's stacks as an answer holds. */
   ToMaster.OutputRead answer(ToAgent.ReadStack wanted) {
     try {
       long pid = pids.applyAsLong(wanted.worker());

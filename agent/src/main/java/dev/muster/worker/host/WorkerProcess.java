@@ -24,12 +24,12 @@ final class WorkerProcess {
   final LaunchSpec spec;
   final ToWorker.Welcome welcome;
   final long oomKillsAtLaunch;
-  final boolean plain; // a command, which tells steps at most
+  final boolean plain; // an unmanaged command, which reports steps at most
   final StallProbe stalls;
   final UnreportedWork work;
   final DeepSpeedBuffers buffers;
   final CompletableFuture<Void> handedOver = new CompletableFuture<>(); // to the launcher, or never
-  final CompletableFuture<Void> stopped = new CompletableFuture<>(); // its actor
+  final CompletableFuture<Void> stopped = new CompletableFuture<>(); // its actor has stopped
   volatile ActorRef<WorkerActor.Command> actor;
   volatile long pid; // 0 until it runs
 

@@ -102,9 +102,9 @@ final class WorkerProcesses implements AutoCloseable {
   /**
    * Listens for workers.
    *
-   * @param looks for what may take a moment
+   * @param looks runs the checks that may take a moment
    * @param embedded makes workers that are threads of this JVM; null: processes
-   * @param around puts something between this and its launcher, for tests
+   * @param around wraps the launcher, for tests
    * @throws IOException the socket cannot be made (definite)
    */
   WorkerProcesses(
@@ -207,7 +207,7 @@ final class WorkerProcesses implements AutoCloseable {
         embedded, settings.groups(), id -> send(id, new WorkerActor.HangUp("ended by the agent")));
   }
 
-  /** The command that shows this node's output reads the file, because it may have no events. */
+  /** The command that shows this node's output reads the file, because that command may get no events. */
   private void ranked(WorkerId id, int rank, int localRank) {
     ranks.put(id, rank);
     var file = settings.folder().ranks(settings.node());
@@ -235,7 +235,7 @@ final class WorkerProcesses implements AutoCloseable {
     return Files.notExists(socket);
   }
 
-  /** After shared memory was emptied. Connected workers keep what they have open and mapped. */
+  /** Recreates the files after shared memory was emptied. Connected workers keep their open and mapped files. */
   void recreateSharedFiles() throws IOException {
     for (var worker : running.values()) {
       worker.unlessConnected(() -> pages.recreate(worker.id));
@@ -248,7 +248,7 @@ final class WorkerProcesses implements AutoCloseable {
     return running.keySet().stream().map(settings.folder()::logs).toList();
   }
 
-  /** How long the workers may go on without this agent. */
+  /** Sets how long the workers may continue without this agent. */
   void lease(long durationMs) {
     launcher.lease(durationMs);
   }
@@ -288,7 +288,7 @@ final class WorkerProcesses implements AutoCloseable {
     if (job.worker().ownGroups() && job.spares() > 0) {
       memory.watch(looks);
     }
-    var previous = previousStart; // in the order of the ranks, whose first records the imports
+    var previous = previousStart; // ranks start in order; the first records the imports
     previousStart = worker.handedOver;
     Runnable start = () -> previous.thenRun(() -> worker.actor.tell(new WorkerActor.Start()));
     if (job.worker().ownGroups()) {
@@ -308,9 +308,9 @@ final class WorkerProcesses implements AutoCloseable {
   }
 
   /**
-   * Workers of this job will be ordered.
+   * Prepares for the workers of this job, before the master orders them.
    *
-   * @param ranks on this node; a wrong guess only wastes what was prepared
+   * @param ranks on this node; a wrong guess only wastes the preparation
    * @param imports the import profile of another node; empty: none
    */
   void expect(RunId run, JobSpec job, int ranks, String imports) {
@@ -329,7 +329,7 @@ final class WorkerProcesses implements AutoCloseable {
     }
   }
 
-  /** Returns these workers as a profile sees them, on a node with this line. */
+  /** Returns these workers as a profile sees them, on a node with this command line. */
   NodeProfiles.Ranks profiled(NodeLine line) {
     return new NodeProfiles.Ranks() {
       @Override
@@ -456,7 +456,7 @@ final class WorkerProcesses implements AutoCloseable {
     return worker != null;
   }
 
-  /** Writes the signs of progress into the pages that their workers cannot see. One thread. */
+  /** Writes into the control pages the signs of progress that the workers cannot see themselves. One thread. */
   void showWork() {
     running.forEach((id, worker) ->
         pages.use(
@@ -471,7 +471,7 @@ final class WorkerProcesses implements AutoCloseable {
             }));
   }
 
-  /** With what the operating system knows of it. */
+  /** Returns the reading with the kernel's facts about the worker's process. */
   Reading withProcess(Reading page) {
     var worker = running.get(page.worker());
     return worker == null ? page : worker.stalls.examine(page, System.nanoTime(), this::askKernel);
@@ -514,7 +514,7 @@ final class WorkerProcesses implements AutoCloseable {
         .findFirst();
   }
 
-  /** Kills what still runs and waits for it. */
+  /** Kills the processes that still run, and waits for their exit. */
   void stop() {
     spares.close();
     launcher.close();
@@ -525,7 +525,7 @@ final class WorkerProcesses implements AutoCloseable {
     states.close();
   }
 
-  /** Once all is stopped: removes the socket and the pages. */
+  /** Removes the socket and the control pages, after {@link #stop}. */
   @Override
   public void close() throws IOException {
     server.close();
@@ -583,7 +583,7 @@ final class WorkerProcesses implements AutoCloseable {
     }
   }
 
-  /** What the workers of this node share. */
+  /** The services that the workers of this node share. */
   private final class Node implements WorkerActor.Node {
     @Override
     public void post(AgentEvent event) {

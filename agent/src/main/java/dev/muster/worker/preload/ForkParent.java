@@ -27,25 +27,25 @@ import org.slf4j.LoggerFactory;
 
 /**
  * One parent process: an interpreter with the command line of a rank that imports modules and then
- * forks a rank at each order. It ends when its socket closes; a rank that it has forked by then and
- * that was not told to go on ends, too. What it says is told from threads of its own.
+ * forks a rank at each order. The parent ends when its socket closes, and so does a forked rank
+ * that has not been told to begin. The parent's messages are delivered on separate threads.
  */
 final class ForkParent implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(ForkParent.class);
   private static final int ROOM_SPARE = 256;
 
-  /** What becomes of it. */
+  /** An event of the parent. */
   sealed interface News {
-    /** It has imported all but these libraries, which the script imports after other work. */
+    /** The parent has imported all but these libraries, which the script imports after other work. */
     record Ready(Map<String, String> skipped) implements News {}
 
-    /** It has met a module that cannot be shared, and looks for more before it ends. */
+    /** The parent has met a module that cannot be shared, and looks for more before it ends. */
     record Doubt() implements News {}
 
-    /** It has ended, since these modules cannot be shared. */
+    /** The parent has ended, since these modules cannot be shared. */
     record Unsafe(Map<String, String> reasons) implements News {}
 
-    /** It has not obeyed an order: this file is not what it was when it was imported. */
+    /** The parent has refused an order, because this file has changed since its import. */
     record Outdated(String file) implements News {}
 
     /** The rank that was ordered under this mark waits for {@link AdoptedProcess#go}. */
@@ -54,15 +54,15 @@ final class ForkParent implements AutoCloseable {
     /** The rank that was ordered under this mark could not begin. */
     record Failed(String mark, String reason) implements News {}
 
-    /** It serves no more. */
+    /** The parent takes no more orders. */
     record Gone(String reason) implements News {}
   }
 
   /**
-   * What it is to do.
+   * The parent's task.
    *
-   * @param own where Python looks first for what the script imports
-   * @param calm whether others need the cores more
+   * @param own the folder that Python searches first for the script's imports
+   * @param calm whether the parent imports at a low priority
    */
   record Task(String own, boolean calm, ImportProfile learnt) {}
 
@@ -73,21 +73,21 @@ final class ForkParent implements AutoCloseable {
   private final ServerSocketChannel server;
   private final Consumer<News> news;
   private final ProcessLauncher processes;
-  private final Set<String> spares = ConcurrentHashMap.newKeySet(); // marks; they keep their link
+  private final Set<String> spares = ConcurrentHashMap.newKeySet(); // by mark; each keeps its link
   private final long startedNs = System.nanoTime();
-  private Frames link; // once it has called, guarded by this
+  private Frames link; // null until the parent connects; guarded by this
   private long pid;
   private boolean closed;
   private boolean awaited; // whether a rank waits for its first imports
-  private LowPriority priority; // null while it has the usual one
+  private LowPriority priority; // null while the parent has the usual priority
   private int modules; // how many it was told to import; belongs to the caller's thread
 
   /**
-   * Starts it; returns at once.
+   * Starts the parent; returns at once.
    *
-   * @param like a rank that it could fork
+   * @param like a rank that the parent could fork
    * @param hook folder of its Python side
-   * @param logs its own
+   * @param logs folder of the parent's own output
    * @throws IOException its socket cannot be made
    */
   ForkParent(
@@ -114,7 +114,7 @@ final class ForkParent implements AutoCloseable {
     Thread.ofVirtual().name("fork-parent").start(this::accept);
     var spec = spec(like, hook, logs);
     for (var file : ProcessLauncher.logsOf(spec)) {
-      Files.deleteIfExists(file); // ranks begin with what this one prints
+      Files.deleteIfExists(file); // each rank's output begins with the parent's
     }
     processes.start(spec, new Watch());
   }
@@ -206,7 +206,7 @@ final class ForkParent implements AutoCloseable {
     }
   }
 
-  /** Gives it the usual priority for the rest of its imports, because a rank waits for them. */
+  /** Gives the parent the usual priority for its remaining imports, because a rank waits for them. */
   synchronized void hurry() {
     awaited = true;
     if (priority != null) {
@@ -224,7 +224,7 @@ final class ForkParent implements AutoCloseable {
     return reasons;
   }
 
-  /** Whether a rank that is started so could be forked from it. */
+  /** Whether a rank with this spec could be forked from this parent. */
   boolean fits(LaunchSpec spec) {
     var wanted = RankVariables.of(spec.environment());
     return variables.common().equals(wanted.common())
@@ -237,8 +237,8 @@ final class ForkParent implements AutoCloseable {
   /**
    * Orders a rank.
    *
-   * @param looks whether it first makes sure that no file has changed since it was imported
-   * @param learning a file for what it imports beside; null: none
+   * @param looks whether the parent first makes sure that no file has changed since it was imported
+   * @param learning a file in which the rank records its further imports; null: none
    * @throws IOException the parent is gone, or the folder of the rank's output cannot be made
    */
   void order(String mark, boolean looks, LaunchSpec spec, PythonCommand command, Path learning)
@@ -262,30 +262,30 @@ final class ForkParent implements AutoCloseable {
     for (var file : ProcessLauncher.logsOf(spec)) {
       words.add(file.toAbsolutePath().toString());
     }
-    var own =
+    var ownArguments =
         command.arguments().equals(this.command.arguments())
             ? List.<String>of()
             : command.arguments();
-    words.add(Integer.toString(own.size()));
-    words.addAll(own);
+    words.add(Integer.toString(ownArguments.size()));
+    words.addAll(ownArguments);
     variables.forEach((name, value) -> words.add(name + "=" + value));
     send(words);
   }
 
-  /** Orders a spare for the next start of the rank that this describes, but for its logs. */
+  /** Orders a spare for a rank's next start. The spec is the rank's, with the spare's logs. */
   void orderSpare(String mark, LaunchSpec spec) throws IOException {
     spares.add(mark);
     var variables = RankVariables.of(spec.environment()).forSpare();
     order(mark, true, spec, PythonCommand.of(spec.command()), null, variables);
   }
 
-  /** Whether ranks have imported modules that it was not told of. */
+  /** Whether ranks have imported modules that the parent was not told of. */
   boolean missesModulesOf(ImportProfile learnt) {
     return learnt.modules().size() > modules;
   }
 
   /**
-   * Has it import the modules that it misses; it reports as after its first imports.
+   * Has the parent import the missing modules; it reports as after its first imports.
    *
    * @throws IOException the parent is gone
    */
@@ -308,7 +308,7 @@ final class ForkParent implements AutoCloseable {
     to.send(words);
   }
 
-  /** Whether a later start has changed variables or paths that it has not taken into account. */
+  /** Whether a later start has changed variables or paths that the parent has not taken into account. */
   boolean missesChangesOf(ImportProfile learnt) {
     return !task.learnt().changes().containsAll(learnt.changes());
   }
@@ -317,7 +317,7 @@ final class ForkParent implements AutoCloseable {
     return (System.nanoTime() - startedNs) / 1e9;
   }
 
-  /** How long it has waited for a core so far. */
+  /** How long the parent has waited for a core so far. */
   long starvedMs() {
     return ProcessStat.starvedNs(pid()) / 1_000_000;
   }
@@ -326,7 +326,7 @@ final class ForkParent implements AutoCloseable {
     return pid;
   }
 
-  /** Ends it; ranks that have begun live on. */
+  /** Ends the parent; ranks that have begun live on. */
   @Override
   public void close() {
     synchronized (this) {

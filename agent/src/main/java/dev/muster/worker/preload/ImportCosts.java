@@ -9,13 +9,13 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * What a rank imports by itself, as a spare has measured it. Pure.
+ * The cost of the imports that a rank does itself, as a spare has measured it. Pure.
  *
  * @param gate a clause on what the script does next, where the spare waits
  * @param seconds the CPU time of the imports, by package
  */
 record ImportCosts(String gate, Map<String, Double> seconds) {
-  /** Less is not worth a process for each rank. */
+  /** Less import time is not worth a process for each rank. */
   static final double WORTH_SECONDS = 0.5;
 
   private static final double LISTED_SECONDS = 0.005;
@@ -41,8 +41,8 @@ record ImportCosts(String gate, Map<String, Double> seconds) {
 
   /** Returns the console's line once every rank has its spare. */
   String summary(long bytes) {
-    var dearest =
-        dearestFirst()
+    var costliest =
+        costliestFirst()
             .limit(NAMES_MAX)
             .map(cost -> String.format(Locale.ROOT, "%s %.1f s", cost.getKey(), cost.getValue()))
             .collect(Collectors.joining(", "));
@@ -50,21 +50,21 @@ record ImportCosts(String gate, Map<String, Double> seconds) {
         Locale.ROOT,
         "spares have done %.1f s of the next restart's imports (%s), and take %,d MB",
         total(),
-        dearest,
+        costliest,
         bytes / 1_000_000);
   }
 
   /** Returns the lines of the file in the run folder. */
   List<String> details() {
     var costs =
-        dearestFirst()
+        costliestFirst()
             .filter(cost -> cost.getValue() >= LISTED_SECONDS)
             .map(cost -> String.format(Locale.ROOT, "%s: %.2f s", cost.getKey(), cost.getValue()));
     return Stream.concat(costs, Stream.of("later imports are not counted, because " + gate))
         .toList();
   }
 
-  private Stream<Map.Entry<String, Double>> dearestFirst() {
+  private Stream<Map.Entry<String, Double>> costliestFirst() {
     return seconds.entrySet().stream()
         .sorted(
             Map.Entry.<String, Double>comparingByValue(Comparator.reverseOrder())

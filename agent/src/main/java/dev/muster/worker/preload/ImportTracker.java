@@ -16,8 +16,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What is known of the imports of the command whose ranks are started: from the cache, and from the
- * rank that writes them down. One thread.
+ * Tracks the imports of the command whose ranks are started, from the cache and from the
+ * rank that records them (the learner). One thread.
  */
 final class ImportTracker {
   private static final Logger LOG = LoggerFactory.getLogger(ImportTracker.class);
@@ -49,8 +49,8 @@ final class ImportTracker {
   /**
    * A rank of this command is about to be started.
    *
-   * @return whether a parent that was made by what was known before may hold what this script does
-   *     not import: it is another one, or the user's own files import something else by now
+   * @return whether a parent that was made from the earlier profile may hold modules that this script does
+   *     not import: the script is another one, or the imports in the user's own files have changed
    */
   boolean outdatedBy(LaunchSpec spec, PythonCommand command) {
     var now = key(spec, command);
@@ -79,7 +79,7 @@ final class ImportTracker {
   }
 
   /**
-   * Takes the {@link #text} of another node if that knows more, and returns whether it did. This
+   * Takes the {@link #text} of another node if that profile has more imports, and returns whether it was taken. This
    * node's libraries may differ, so its first rank still records its imports.
    */
   boolean adopt(String text) {
@@ -100,7 +100,7 @@ final class ImportTracker {
     }
   }
 
-  /** Where Python looks first for what the script imports. */
+  /** Returns the folder that Python searches first for the script's imports. */
   static Path home(PythonCommand command) {
     var here = real(Path.of("").toAbsolutePath());
     if (command.module()) {
@@ -163,9 +163,9 @@ final class ImportTracker {
   }
 
   /**
-   * Whether the rank that is started now is to write down its imports.
+   * Returns a recording for the imports of the rank that starts now.
    *
-   * @return null: nothing more is to be learnt, or another one does
+   * @return null if the profile is complete, or another rank is recording
    */
   ImportRecordingRank newLearner() {
     if (learner != null || learnt.complete()) {
@@ -196,7 +196,7 @@ final class ImportTracker {
     return learner == rank;
   }
 
-  /** Takes over what the learner has written; returns whether there was anything new. */
+  /** Adds the imports that the learner has recorded; returns whether there was anything new. */
   boolean digest() {
     var from = learner;
     if (from == null) {
@@ -227,8 +227,8 @@ final class ImportTracker {
   }
 
   /**
-   * Files where people work; others may be generated, and be gone tomorrow. What was known was
-   * looked at when this rank was started, and may have been edited since.
+   * Returns the import lines of the files in the user's own folders; other files may be generated and short-lived. A known file keeps
+   * the lines that were checked at this rank's start, since it may have been edited afterwards.
    */
   private Map<String, String> own(Map<String, String> executed) {
     var own = new HashMap<String, String>();
@@ -241,13 +241,13 @@ final class ImportTracker {
     return own;
   }
 
-  /** These cannot be shared. */
+  /** Records the modules that cannot be shared. */
   void unsafe(Map<String, String> reasons) {
     learnt = learnt.withUnsafe(reasons);
     cache.write(key, learnt);
   }
 
-  /** A parent has imported all that can be shared in this time. */
+  /** Records how long a parent took to import all modules that can be shared. */
   void took(double seconds) {
     learnt = learnt.took(seconds);
     cache.write(key, learnt);

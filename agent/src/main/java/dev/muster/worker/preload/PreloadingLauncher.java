@@ -30,11 +30,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Starts ranks of Python scripts by forking a parent that has imported what they will import, and
+ * Starts ranks of Python scripts by forking a parent that has imported their modules, and
  * all other processes as {@link ProcessLauncher} does.
  *
- * <p>The first start of a script is the usual one, and one of its ranks writes down what it
- * imports. Whatever goes wrong with a parent, its ranks are started the usual way, within a limited
+ * <p>The first start of a script is the usual one, and one of its ranks records its
+ * imports. If a parent fails in any way, its ranks are started the usual way, within a limited
  * time and once: a forked rank begins only when it is told to, and it is told only if no other
  * process was started in its place.
  */
@@ -52,11 +52,11 @@ public final class PreloadingLauncher implements WorkerLauncher {
   private static final int ATTEMPTS_MAX = 12; // each finds modules that cannot be shared
 
   /**
-   * Where it keeps what.
+   * The launcher's files.
    *
    * @param hook folder of the Python side
-   * @param socket beginning of the names of sockets, short
-   * @param files beginning of the names of files of the run
+   * @param socket a short prefix for the names of sockets
+   * @param files the prefix for the names of the run's files
    */
   public record Places(Path hook, Path socket, Path files) {}
 
@@ -67,26 +67,26 @@ public final class PreloadingLauncher implements WorkerLauncher {
   private final Places places;
   private final Consumer<String> notes;
   private final double loadingSecondsMin;
-  private final ScheduledExecutorService desk =
+  private final ScheduledExecutorService executor =
       Executors.newSingleThreadScheduledExecutor(
           Thread.ofPlatform().daemon().name("preload").factory());
 
   private volatile String shared = ""; // the profile of the newest parent that was ready
 
-  // What follows belongs to the desk's thread.
+  // Only the executor's thread uses the fields below.
   private final Set<String> noted = new HashSet<>();
   private final List<Start> waiting = new ArrayList<>();
   private final Map<String, Start> ordered = new LinkedHashMap<>();
-  private final ImportTracker known;
-  private RankSpare ahead; // it waits for an idle parent, or for its birth
-  private boolean isAheadOrdered;
+  private final ImportTracker tracker;
+  private RankSpare pendingSpare; // waits for an idle parent, or for its fork
+  private boolean isSpareOrdered;
   private ForkParent parent;
   private boolean ready;
   private boolean doomed; // the parent will end without forking
   private boolean extended; // the parent has been ready before
   private boolean explained; // the console has had its line on what is not preloaded
   private Start newest;
-  private String off = "";
+  private String off = ""; // why no rank is forked; empty: ranks are forked
   private int parents;
   private int failures;
   private int attempts;
@@ -97,9 +97,9 @@ public final class PreloadingLauncher implements WorkerLauncher {
   /**
    * Forks nothing yet.
    *
-   * @param processes closed with this
+   * @param processes is closed with this launcher
    * @param environment where the user's cache is found
-   * @param notes what the user may want to know, a line each
+   * @param notes takes messages for the user, a line each
    */
   public PreloadingLauncher(
       ProcessLauncher processes,
@@ -118,7 +118,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     this.loadingSecondsMin = loadingSecondsMin;
     this.processes = processes;
     this.places = places;
-    this.known = new ImportTracker(ImportProfileCache.ofUser(environment), places.files);
+    this.tracker = new ImportTracker(ImportProfileCache.ofUser(environment), places.files);
     this.notes = notes;
   }
 
@@ -129,34 +129,38 @@ public final class PreloadingLauncher implements WorkerLauncher {
       return;
     }
     try {
-      desk.execute(() -> begin(new Start(spec, listener, PythonCommand.of(spec.command()))));
+      executor.execute(() -> begin(new Start(spec, listener, PythonCommand.of(spec.command()))));
     } catch (RejectedExecutionException closed) {
       listener.startFailed("the agent ends");
     }
   }
 
-  /** Forks it as soon as a parent is ready and no rank waits, unless a newer one comes first. */
+  /** Forks the spare as soon as a parent is ready and no rank waits, unless a newer spare comes first. */
   public void fork(RankSpare spare) {
     post(() -> {
-      ahead = spare;
-      isAheadOrdered = false;
-      serveAhead();
+      pendingSpare = spare;
+      isSpareOrdered = false;
+      serveSpare();
     });
   }
 
-  private void serveAhead() {
+  private void serveSpare() {
     boolean idle = ready && waiting.isEmpty() && ordered.isEmpty();
-    if (idle && ahead != null && !ahead.isEnded && !isAheadOrdered && parent.fits(ahead.spec)) {
-      isAheadOrdered = true;
+    if (idle
+        && pendingSpare != null
+        && !pendingSpare.isEnded
+        && !isSpareOrdered
+        && parent.fits(pendingSpare.spec)) {
+      isSpareOrdered = true;
       try {
-        ahead.order(parent);
+        pendingSpare.order(parent);
       } catch (IOException e) {
         failed("" + e);
       }
     }
   }
 
-  /** A parent imports what earlier runs or other nodes have imported, before any rank waits. */
+  /** Has a parent import the modules of earlier runs or other nodes, before any rank waits. */
   @Override
   public void expect(LaunchSpec spec, String imports) {
     if (spec.preload()) {
@@ -175,7 +179,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
       training = steps;
       starting = !steps;
       if (steps) {
-        known.digest();
+        tracker.digest();
         catchUp();
       } else if (parent != null) {
         waiting.forEach(this::urge);
@@ -188,10 +192,10 @@ public final class PreloadingLauncher implements WorkerLauncher {
     if (closing || hasStartedRanks || !off.isEmpty() || !unable(like).isEmpty()) {
       return;
     }
-    boolean isOutdated = known.outdatedBy(like.spec, like.command);
-    isOutdated |= known.adopt(imports);
+    boolean isOutdated = tracker.outdatedBy(like.spec, like.command);
+    isOutdated |= tracker.adopt(imports);
     newest = like;
-    if (!known.learnt().nothing() && (isOutdated || parent == null || !parent.fits(like.spec))) {
+    if (!tracker.learnt().nothing() && (isOutdated || parent == null || !parent.fits(like.spec))) {
       make(false);
     }
   }
@@ -208,18 +212,18 @@ public final class PreloadingLauncher implements WorkerLauncher {
       usual(start);
       return;
     }
-    if (known.outdatedBy(start.spec, start.command)) {
+    if (tracker.outdatedBy(start.spec, start.command)) {
       attempts = 0;
       dismiss();
       startAll();
     }
     newest = start;
-    if (known.learnt().nothing()) {
+    if (tracker.learnt().nothing()) {
       learn(start);
       return;
     }
     waiting.add(start);
-    if (parent == null || !parent.fits(start.spec) || parent.missesChangesOf(known.learnt())) {
+    if (parent == null || !parent.fits(start.spec) || parent.missesChangesOf(tracker.learnt())) {
       make(training);
     }
     if (ready) {
@@ -261,13 +265,13 @@ public final class PreloadingLauncher implements WorkerLauncher {
         });
   }
 
-  /** For which a rank waits at most until a parent has imported all. */
+  /** Returns how long a rank waits at most for a parent's imports. */
   private long patienceMs() {
-    double seconds = known.learnt().seconds() * LOADING_TIMES;
+    double seconds = tracker.learnt().seconds() * LOADING_TIMES;
     return (long) (Math.clamp(seconds, loadingSecondsMin, LOADING_SECONDS_MAX) * 1000);
   }
 
-  /** Why nothing is ever forked for this command here; empty: it can be. */
+  /** Returns why this command cannot be forked here; empty if it can. */
   private String unable(Start start) {
     if (!start.command.forkable()) {
       return start.command.problem();
@@ -282,7 +286,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     processes.start(start.spec, start.listener);
   }
 
-  /** The usual way; one of them writes down what it imports. */
+  /** Starts a rank without a parent; one such rank records its imports. */
   private void learn(Start start) {
     var learner = learnerFor(start);
     if (learner == null) {
@@ -296,13 +300,13 @@ public final class PreloadingLauncher implements WorkerLauncher {
   }
 
   /**
-   * Returns where this rank writes down its imports; null: nowhere. All processes of Muster's
-   * launcher do, because any of them may become a spare, which runs only a part of the script.
+   * Returns the recording for this rank's imports; null if the rank records none. All processes of Muster's
+   * launcher record, because any of them may become a spare, which runs only a part of the script.
    */
   private ImportRecordingRank learnerFor(Start start) {
-    var learner = known.newLearner();
+    var learner = tracker.newLearner();
     if (learner == null) {
-      return start.command.launched() ? known.joinLearner() : null;
+      return start.command.launched() ? tracker.joinLearner() : null;
     }
     later(LOOK_MS, () -> look(learner));
     return learner;
@@ -310,25 +314,25 @@ public final class PreloadingLauncher implements WorkerLauncher {
 
   /** Polls the rank that records its imports, for as long as the profile learns from it. */
   private void look(ImportRecordingRank learner) {
-    if (closing || !known.learnsFrom(learner)) {
+    if (closing || !tracker.learnsFrom(learner)) {
       return;
     }
     boolean idle = waiting.isEmpty() && ordered.isEmpty();
     if (idle && learner.calm() && off.isEmpty()) {
-      if (known.digest() || parent != null) {
+      if (tracker.digest() || parent != null) {
         catchUp();
       }
     }
     later(learner.dormant() ? RARE_LOOK_MS : LOOK_MS, () -> look(learner));
   }
 
-  /** Has a parent import what ranks are known to import, unless that would delay a first step. */
+  /** Has a parent import the modules in the profile, unless that would delay a first step. */
   private void catchUp() {
     boolean idle = waiting.isEmpty() && ordered.isEmpty();
-    if (starting || closing || !idle || !off.isEmpty() || known.learnt().nothing()) {
+    if (starting || closing || !idle || !off.isEmpty() || tracker.learnt().nothing()) {
       return;
     }
-    if (parent == null ? begun() : parent.missesChangesOf(known.learnt())) {
+    if (parent == null ? begun() : parent.missesChangesOf(tracker.learnt())) {
       make(true);
     } else {
       extend();
@@ -338,16 +342,16 @@ public final class PreloadingLauncher implements WorkerLauncher {
   /** Whether the script has run. Muster's launcher imports PyTorch, and then waits for a group. */
   private boolean begun() {
     var command = newest.command;
-    return !command.launched() || command.module() || !known.learnt().own().isEmpty();
+    return !command.launched() || command.module() || !tracker.learnt().own().isEmpty();
   }
 
-  /** Has an idle parent import what ranks have imported since it was made. */
+  /** Has an idle parent import the modules that ranks have imported since the parent's start. */
   private void extend() {
-    if (ready && !starting && ordered.isEmpty() && parent.missesModulesOf(known.learnt())) {
+    if (ready && !starting && ordered.isEmpty() && parent.missesModulesOf(tracker.learnt())) {
       ready = false;
       extended = true;
       try {
-        parent.extend(known.learnt());
+        parent.extend(tracker.learnt());
       } catch (IOException e) {
         failed("" + e);
       }
@@ -355,14 +359,14 @@ public final class PreloadingLauncher implements WorkerLauncher {
   }
 
   /**
-   * A new parent in the place of any other.
+   * Starts a new parent, which replaces the current one.
    *
    * @param calm whether no rank waits for the new parent
    */
   private void make(boolean calm) {
     dismiss();
     var task =
-        new ForkParent.Task(ImportTracker.home(newest.command).toString(), calm, known.learnt());
+        new ForkParent.Task(ImportTracker.home(newest.command).toString(), calm, tracker.learnt());
     try {
       int number = ++parents;
       parent =
@@ -386,21 +390,21 @@ public final class PreloadingLauncher implements WorkerLauncher {
       return;
     }
     if (number != parents || parent == null) {
-      return; // of one that was dismissed
+      return; // the news is from a dismissed parent
     }
     switch (news) {
       case ForkParent.News.Ready r -> {
         ready = true;
         explain(r.skipped());
         if (!extended) {
-          known.took(parent.seconds());
+          tracker.took(parent.seconds());
           show();
         }
-        shared = known.text();
+        shared = tracker.text();
 
         later(waiting.isEmpty() ? 0 : SETTLE_MS, this::extend);
         serve();
-        serveAhead();
+        serveSpare();
       }
       case ForkParent.News.Doubt doubt -> later(LOOK_MS, () -> abandon(number));
       case ForkParent.News.Unsafe unsafe -> unsafe(unsafe.reasons());
@@ -422,7 +426,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
   }
 
-  /** No rank waits for a parent that only goes on to find all that cannot be shared. */
+  /** No rank waits for a parent that continues only to find all modules that cannot be shared. */
   private void abandon(int number) {
     if (number == parents && parent != null) {
       doomed = true;
@@ -430,9 +434,9 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
   }
 
-  /** Lists in the run folder what is not preloaded, and says so once. */
+  /** Lists in the run folder the modules that are not preloaded, and prints a summary once. */
   private void explain(Map<String, String> skipped) {
-    var unsafe = known.learnt().unsafe();
+    var unsafe = tracker.learnt().unsafe();
     var file = Path.of(places.files + ".preload", "excluded.txt");
     try {
       Files.write(file, Exclusions.details(unsafe, skipped));
@@ -448,7 +452,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
 
   /** Leaves these modules for each rank to import. Waiting ranks start now, without a fork. */
   private void unsafe(Map<String, String> reasons) {
-    known.unsafe(reasons);
+    tracker.unsafe(reasons);
     explain(Map.of());
     startAll();
     if (reasons.containsKey("sitecustomize")) {
@@ -478,7 +482,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
   }
 
-  /** The usual way, all that wait. */
+  /** Starts all waiting and ordered ranks without a parent. */
   private void startAll() {
     var all = new ArrayList<>(ordered.values());
     all.addAll(waiting);
@@ -497,7 +501,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
               parent.pid(),
               places.files.getFileName().toString(),
               started,
-              known.learnt().seconds()));
+              tracker.learnt().seconds()));
     } catch (IOException e) {
       LOG.info("the parent of the ranks is not shown: cause={}", "" + e);
     }
@@ -508,7 +512,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
   }
 
   private void dismiss() {
-    isAheadOrdered = false;
+    isSpareOrdered = false;
     if (parent != null) {
       try {
         Files.deleteIfExists(shown());
@@ -523,7 +527,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     extended = false;
   }
 
-  /** Orders all that wait, once there is who obeys. */
+  /** Orders the forks of all waiting ranks, if the parent is ready. */
   private void serve() {
     if (!ready) {
       return;
@@ -537,7 +541,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
         usual(start);
         continue;
       }
-      boolean looks = ordered.isEmpty(); // else it has just looked for one that starts with this
+      boolean looks = ordered.isEmpty(); // otherwise an earlier order has just checked the files
       ordered.put(mark, start);
       try {
         var learner = learnerFor(start);
@@ -561,19 +565,19 @@ public final class PreloadingLauncher implements WorkerLauncher {
   }
 
   private void born(ForkParent.News.Born born) {
-    if (ahead != null && ahead.mark.equals(born.mark())) {
-      ahead.adopt(born, processes);
-      ahead = null;
+    if (pendingSpare != null && pendingSpare.mark.equals(born.mark())) {
+      pendingSpare.adopt(born, processes);
+      pendingSpare = null;
       return;
     }
     var start = ordered.remove(born.mark());
     if (start == null || closing) {
-      born.link().close(); // it was started otherwise: this one ends
+      born.link().close(); // the rank was started without a parent, so the fork ends
       return;
     }
     failures = 0;
     processes.adopt(born.rank(), start.spec, start.listener);
-    serveAhead();
+    serveSpare();
   }
 
   private void note(String line) {
@@ -584,7 +588,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
 
   private void post(Runnable task) {
     try {
-      desk.execute(task);
+      executor.execute(task);
     } catch (RejectedExecutionException closed) {
       LOG.debug("closed, news of a parent is left");
     }
@@ -592,13 +596,13 @@ public final class PreloadingLauncher implements WorkerLauncher {
 
   private void later(long ms, Runnable task) {
     try {
-      desk.schedule(task, ms, TimeUnit.MILLISECONDS);
+      executor.schedule(task, ms, TimeUnit.MILLISECONDS);
     } catch (RejectedExecutionException closed) {
       LOG.debug("closed");
     }
   }
 
-  /** Starts the ranks that wait for a parent without it, so that they can be stopped. */
+  /** Starts the waiting ranks without a parent, so that they can be stopped. */
   @Override
   public void hurry() {
     post(() -> {
@@ -631,7 +635,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
   @Override
   public void close() {
     try {
-      desk.submit(this::end).get(10, TimeUnit.SECONDS);
+      executor.submit(this::end).get(10, TimeUnit.SECONDS);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     } catch (RejectedExecutionException closed) {
@@ -639,7 +643,7 @@ public final class PreloadingLauncher implements WorkerLauncher {
     } catch (ExecutionException | TimeoutException e) {
       LOG.warn("the preloading parent did not shut down cleanly", e);
     }
-    desk.shutdownNow();
+    executor.shutdownNow();
     processes.close();
   }
 
@@ -651,17 +655,17 @@ public final class PreloadingLauncher implements WorkerLauncher {
     ordered.clear();
     waiting.forEach(start -> start.listener.startFailed("the agent ends"));
     waiting.clear();
-    known.close();
+    tracker.close();
   }
 
   /** Receives the events of the rank that records its imports. */
   private final class Learning implements Listener {
     private final Listener listener;
-    private final ImportRecordingRank of;
+    private final ImportRecordingRank recording;
 
-    Learning(Listener listener, ImportRecordingRank of) {
+    Learning(Listener listener, ImportRecordingRank recording) {
       this.listener = listener;
-      this.of = of;
+      this.recording = recording;
     }
 
     @Override
@@ -671,14 +675,14 @@ public final class PreloadingLauncher implements WorkerLauncher {
 
     @Override
     public void startFailed(String reason) {
-      post(of::leave);
+      post(recording::leave);
       listener.startFailed(reason);
     }
 
     /** Leaves the recording first, so that the rank's replacement finds its imports. */
     @Override
     public void ended(Exit exit, long noticedNs) {
-      post(of::leave);
+      post(recording::leave);
       listener.ended(exit, noticedNs);
     }
   }

@@ -29,7 +29,7 @@ public final class RankSpare implements Listener {
   private final String form;
   private final LongConsumer onStart;
   private final BlockingQueue<List<String>> said = new LinkedBlockingQueue<>();
-  private ProcessLauncher processes; // this and the link are set at its birth
+  private ProcessLauncher processes; // this field and the link are set at the fork
   private Frames link;
   volatile boolean isEnded;
   private volatile long pid;
@@ -37,8 +37,8 @@ public final class RankSpare implements Listener {
   /**
    * Starts nothing yet.
    *
-   * @param rank the start that it follows
-   * @param form that rank's place in its group as JSON, if the variables lack it; else empty
+   * @param rank the start of the rank that the spare will replace
+   * @param form that rank's place in its group as JSON, if the variables lack it; otherwise empty
    * @param logs folder of its output until it is a rank
    */
   RankSpare(LaunchSpec rank, String form, Path logs, LongConsumer onStart) {
@@ -51,7 +51,7 @@ public final class RankSpare implements Listener {
 
   void order(ForkParent parent) throws IOException {
     for (var file : ProcessLauncher.logsOf(spec)) {
-      Files.deleteIfExists(file); // the rank's output begins with them
+      Files.deleteIfExists(file); // the rank's output begins with these files
     }
     parent.orderSpare(mark, spec);
   }
@@ -83,7 +83,7 @@ public final class RankSpare implements Listener {
         }
       }
     } catch (IOException closed) {
-      // its exit is told
+      // the launcher reports the exit
     }
   }
 
@@ -97,7 +97,7 @@ public final class RankSpare implements Listener {
     said.add(List.of("ended", exit.toString()));
   }
 
-  /** Returns {@code ready} with the costs of its imports, or else a word and a reason. */
+  /** Returns {@code ready} with the costs of its imports, or another word with a reason. */
   List<String> awaitImports() throws InterruptedException {
     return said.take();
   }
@@ -127,7 +127,7 @@ public final class RankSpare implements Listener {
     try (var closing = link) {
       closing.send(List.of("go"));
     } catch (IOException ended) {
-      // the listener hears of its exit
+      // the listener gets the exit
     }
     return true;
   }
@@ -140,7 +140,7 @@ public final class RankSpare implements Listener {
     }
   }
 
-  /** 0 until it runs. */
+  /** Returns 0 until the process runs. */
   long pid() {
     return pid;
   }

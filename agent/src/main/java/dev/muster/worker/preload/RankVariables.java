@@ -9,8 +9,8 @@ import java.util.TreeSet;
 /**
  * The environment that an agent gives a rank, in two parts. Pure.
  *
- * @param common what all ranks of an agent have alike; libraries may read it as they are loaded
- * @param ofOne what each rank, or each start, has for itself
+ * @param common the variables that all ranks of an agent share; libraries may read them as they are loaded
+ * @param ofOne the variables that differ between ranks, or between starts
  */
 record RankVariables(Map<String, String> common, Map<String, String> ofOne) {
   private static final Set<String> OF_ONE =
@@ -35,7 +35,7 @@ record RankVariables(Map<String, String> common, Map<String, String> ofOne) {
           "MUSTER_PLAIN",
           "MUSTER_GENERATION");
 
-  /** A spare waits before it uses one of these, which differ between two starts of a rank. */
+  /** A spare waits before it uses one of these variables, which differ between two starts of a rank. */
   static final Set<String> OF_ONE_START =
       Set.of(
           "MASTER_ADDR",
@@ -47,7 +47,7 @@ record RankVariables(Map<String, String> common, Map<String, String> ofOne) {
           "MUSTER_TOKEN",
           "MUSTER_PLAIN");
 
-  /** Before its restart a spare takes from this only that it is not the first start. */
+  /** Before its restart a spare learns from this variable only that it is not the first start. */
   private static final String GENERATION = "MUSTER_GENERATION";
 
   static RankVariables of(Map<String, String> environment) {
@@ -74,7 +74,7 @@ record RankVariables(Map<String, String> common, Map<String, String> ofOne) {
     return late;
   }
 
-  /** Returns what a spare for the next start of this rank begins with. */
+  /** Returns the initial variables of a spare for the next start of this rank. */
   Map<String, String> forSpare() {
     var early = new TreeMap<>(ofOne);
     early.replaceAll((name, value) -> name.matches("MUSTER_(WORKER|TOKEN|PLAIN)") ? "" : value);
@@ -83,7 +83,7 @@ record RankVariables(Map<String, String> common, Map<String, String> ofOne) {
     return early;
   }
 
-  /** Whether a spare that was made after the other start can serve as this one. */
+  /** Whether a spare that was made after the other start can serve this start. */
   boolean sameRankAs(RankVariables other) {
     return common.equals(other.common)
         && ofOne.keySet().equals(other.ofOne.keySet())
@@ -92,7 +92,7 @@ record RankVariables(Map<String, String> common, Map<String, String> ofOne) {
             .allMatch(variable -> variable.getValue().equals(other.ofOne.get(variable.getKey())));
   }
 
-  /** How much room the second part takes in the memory of a process. */
+  /** How many bytes the variables of {@code ofOne} take in the memory of a process. */
   int bytes() {
     return ofOne.entrySet().stream()
         .mapToInt(e -> (e.getKey() + e.getValue()).getBytes(StandardCharsets.UTF_8).length + 2)

@@ -26,32 +26,32 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The pool of a node's processes that wait for a rank. All of them yield the cores to the ranks
- * until the group ends, and all are given up when memory is short. Any thread.
+ * until the group ends, and all are ended when memory is short. Any thread.
  *
  * <p>The script's recovery level decides how far they run ahead. For recovery in place, the master
  * orders a worker that runs the script's beginning and can take any rank. Where all ranks restart,
  * the pool forks a {@link RankSpare} for each rank, if the imports that a parent cannot share are
- * slow. Those import one after the other, and the first one measures the time and the memory.
+ * slow. These spares import one after the other, and the first spare measures the time and the memory.
  */
 public final class Spares implements AutoCloseable {
-  /** A short script is over by then, and a restart has had the cores for itself. */
+  /** The delay before the first spare. A short script is over by then, and a restart has had the cores for itself. */
   public static final long DELAY_MS = 10_000;
 
   private static final Logger LOG = LoggerFactory.getLogger(Spares.class);
   private static final long FIRST_BYTES = 1_000_000_000; // until a spare has been measured
 
-  /** What the pool needs of its node. */
+  /** The services that the pool needs from its node. */
   public interface Node {
     /** Starts a process that no spare has run ahead for. */
     void start(LaunchSpec spec, Listener listener);
 
-    /** Has a parent fork it, at a moment when no rank waits. */
+    /** Has a parent fork the spare, at a moment when no rank waits. */
     void fork(RankSpare spare);
 
-    /** Lowers the priority of a process, and returns what restores it. */
+    /** Lowers the priority of a process, and returns the action that restores the priority. */
     Runnable lower(long pid);
 
-    /** Hears whether ranks that outlive their group are past its first step. */
+    /** Learns whether the managed ranks have made their group's first step. */
     void training(boolean steps);
 
     /** Returns the memory that is left when the ranks are at their peak. */
@@ -79,16 +79,16 @@ public final class Spares implements AutoCloseable {
   private RankSpare importing;
   private ImportCosts costs;
   private long bytesEach;
-  private long generation; // 0: it has ended
+  private long generation; // 0: the group has ended
   private boolean runsScript;
   private boolean isTraining;
   private boolean isAnnounced;
   private boolean isOff;
 
   /**
-   * Has none yet.
+   * Creates an empty pool.
    *
-   * @param folder for their output, and for the costs of imports
+   * @param folder for the spares' output, and for the costs of imports
    */
   public Spares(Node node, Path folder, long delayMs) {
     this.node = node;
@@ -104,7 +104,7 @@ public final class Spares implements AutoCloseable {
     }
   }
 
-  /** Gives the worker the next spare as its process, or a new one. */
+  /** Gives the worker the next spare as its process, or starts a new process. */
   public synchronized void start(WorkerId id, LaunchSpec spec, Listener listener) {
     var worker = new Worker();
     worker.spec = spec;
@@ -142,13 +142,13 @@ public final class Spares implements AutoCloseable {
     }
   }
 
-  /** The agent has sent this to a worker. */
+  /** The agent has sent this message to a worker. */
   public synchronized void sent(WorkerId id, ToWorker message) {
     switch (message) {
       case ToWorker.Form form when workers.containsKey(id) -> {
         if (form.generation() != generation) {
           await(form.generation());
-          endWaiting(); // the members have taken theirs
+          endWaiting(); // the members have taken their spares
         }
         workers.get(id).form = form;
         workers.get(id).hasRank = true;
@@ -160,7 +160,9 @@ public final class Spares implements AutoCloseable {
 
   /** A script that reports step 0 as its first is restarted as a whole. */
   public synchronized void received(WorkerId id, FromWorker message) {
-    if (runsScript && message instanceof FromWorker.Stepped(var of, var step) && of == generation) {
+    if (runsScript
+        && message instanceof FromWorker.Stepped(var steppedGeneration, var step)
+        && steppedGeneration == generation) {
       trains(true);
       var worker = workers.get(id);
       if (step == 0 && worker != null && worker.form != null) {
@@ -169,7 +171,7 @@ public final class Spares implements AutoCloseable {
     }
   }
 
-  /** Whatever has yielded to the former group gets the cores, unless it is of no use yet. */
+  /** Restores the spares' priority for the next group, and ends a spare that is still importing. */
   private void await(long next) {
     generation = next;
     restarting.clear();
@@ -217,14 +219,14 @@ public final class Spares implements AutoCloseable {
   /**
    * Orders the spare of the next rank. Returns null if there is no further one.
    *
-   * @param former the spare that has said this; null at the first call
+   * @param former the spare that has sent {@code said}; null at the first call
    */
   private synchronized RankSpare next(RankSpare former, List<String> said) {
     if (Thread.interrupted()) {
       return null;
     }
     if (former == null) {
-      endWaiting(); // those of an earlier group
+      endWaiting(); // the spares of an earlier group
     } else {
       admit(former, said.getFirst(), said.subList(1, said.size()));
     }
@@ -249,19 +251,19 @@ public final class Spares implements AutoCloseable {
     lowered.add(node.lower(pid));
   }
 
-  private void admit(RankSpare spare, String word, List<String> rest) {
+  private void admit(RankSpare spare, String word, List<String> arguments) {
     if (word.equals("unfit")) {
-      node.note("restarts have no spares: " + rest.getFirst());
-      turnOff(rest.getFirst());
+      node.note("restarts have no spares: " + arguments.getFirst());
+      turnOff(arguments.getFirst());
     } else if (!word.equals("ready")) {
-      turnOff("one has ended (%s); see %s".formatted(rest.getFirst(), spare.spec.logs()));
+      turnOff("one has ended (%s); see %s".formatted(arguments.getFirst(), spare.spec.logs()));
     } else {
       importing = null;
       waiting.add(spare);
       long bytes = ProcessMemory.of(spare.pid()).map(ProcessMemory::ownBytes).orElse(0L);
       bytesEach = Math.max(bytesEach, bytes);
       if (costs == null) {
-        costs = ImportCosts.of(rest);
+        costs = ImportCosts.of(arguments);
         writeCosts();
       }
       if (!costs.worthSpares()) {
@@ -270,7 +272,7 @@ public final class Spares implements AutoCloseable {
     }
   }
 
-  /** Twice what the missing spares need, since the ranks may not have been at their peak. */
+  /** Requires twice the memory of the missing spares, since the ranks may not have been at their peak. */
   private boolean hasRoom(int missing) {
     long needed = 2 * (costs == null ? FIRST_BYTES : bytesEach * missing);
     long free = Math.max(0, node.freeBytes());
@@ -297,7 +299,7 @@ public final class Spares implements AutoCloseable {
     return Stream.concat(ofWorkers, ofRanks).filter(pid -> pid != 0).toList();
   }
 
-  /** Ends the spares that the master does not know, and makes no more; it ends the others. */
+  /** Ends the spares that the master does not know, and makes no more. The master ends the warm spares. */
   public synchronized void giveUp(String figures) {
     turnOff("the node is short of memory: " + figures);
   }

@@ -4,30 +4,30 @@ import dev.muster.os.Posix;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * A process that was forked by another one and left to this one ({@link Subreaper}); it waits for a
- * word before it begins. Java knows nothing of it, so a thread waits for its end.
+ * A process that a preload parent has forked, and that this JVM has inherited ({@link Subreaper}). It waits for
+ * permission before it begins. Java has not started the process, so a thread waits for its exit.
  */
 public final class AdoptedProcess implements Child {
   private static final long STACK_BYTES = 256 * 1024;
 
   private final ProcessHandle handle;
   private final String mark;
-  private final Runnable word;
+  private final Runnable permission;
   private final CompletableFuture<Integer> exit = new CompletableFuture<>();
 
   /**
    * Adopts a process: only this object waits for its exit.
    *
    * @param mark its {@link LaunchMark}
-   * @param word tells the process to begin
+   * @param permission tells the process to begin
    * @throws IllegalStateException there is no such process
    */
-  public AdoptedProcess(long pid, String mark, Runnable word) {
+  public AdoptedProcess(long pid, String mark, Runnable permission) {
     this.handle =
         ProcessHandle.of(pid)
             .orElseThrow(() -> new IllegalStateException("no such process: pid=" + pid));
     this.mark = mark;
-    this.word = word;
+    this.permission = permission;
     Subreaper.claim(pid);
     Thread.ofPlatform()
         .daemon()
@@ -52,7 +52,7 @@ public final class AdoptedProcess implements Child {
 
   @Override
   public void go() {
-    word.run();
+    permission.run();
   }
 
   String mark() {

@@ -11,8 +11,8 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /**
- * A process that was started here, and all that it has started since: the processes of its group,
- * and those that have left the group, as daemons do, but bear its {@link LaunchMark}.
+ * A process that was started here, and its descendants: the processes of its group,
+ * and the processes that have left the group, as daemons do, but bear its {@link LaunchMark}.
  *
  * <p>The signal to end goes to that process first and alone: data loaders that end with a rank
  * break the checkpoint that it saves. Once it has ended, the remaining processes are signalled,
@@ -102,9 +102,9 @@ final class ProcessFamily {
   }
 
   /**
-   * SIGKILL to the group at once.
+   * Sends SIGKILL to the group at once.
    *
-   * @return whether there was one
+   * @return whether the group existed
    */
   boolean killGroup() {
     return Posix.killGroup(leader, Posix.SIGKILL);

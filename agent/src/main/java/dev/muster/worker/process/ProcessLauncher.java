@@ -29,10 +29,10 @@ import java.util.concurrent.TimeoutException;
  *
  * <p>All starts happen on one platform thread that lives as long as the launcher: a child that
  * asked to die with its parent (PR_SET_PDEATHSIG) dies with the parent's <em>thread</em>. Ends are
- * noticed by the operating system's exit notification, never by polling. What a process leaves
- * behind is killed at once when it failed: the next one needs its memory and devices. When it was
- * asked to end, or has done its work, the others are given time, and the end is told behind theirs.
- * What is left of a process that has succeeded is not ended, as under torchrun.
+ * noticed by the operating system's exit notification, never by polling. The descendants of a failed process
+ * are killed at once, because the next process needs their memory and devices. If the process was
+ * asked to end, or has done its work, its descendants are given time, and its exit is reported after theirs.
+ * The descendants of a process that has succeeded are not killed, as under torchrun.
  *
  * <p>The group comes from the {@code setsid} utility (util-linux, busybox), which replaces itself
  * by the command, so the pid is the group. Without it a process stays in the launcher's group; then
@@ -54,11 +54,11 @@ public final class ProcessLauncher implements WorkerLauncher {
     final ProcessFamily family;
     final String mark;
     final long graceNs;
-    volatile boolean asked; // by an order, whose giver has a limit
+    volatile boolean asked; // asked to end; the caller enforces the time limit
     volatile boolean killed;
     volatile boolean leavesNothing;
     volatile Listener listener;
-    boolean told; // of its end; guarded by this
+    boolean told; // its exit has been reported; guarded by this
 
     Started(Child process, String mark, long graceNs) {
       this.process = process;
@@ -77,7 +77,7 @@ public final class ProcessLauncher implements WorkerLauncher {
           Thread.ofPlatform().daemon().name("process-launcher-remains").factory());
   private final Set<String> marksOfDaemons = ConcurrentHashMap.newKeySet();
   private final Set<CompletableFuture<Void>> untold =
-      ConcurrentHashMap.newKeySet(); // ends the listener has not heard of
+      ConcurrentHashMap.newKeySet(); // exits that have not been reported
 
   /**
    * Creates a launcher.
@@ -118,7 +118,7 @@ public final class ProcessLauncher implements WorkerLauncher {
   }
 
   /**
-   * The {@link LaunchMark} of a process that is started next; all that come from here are equally
+   * The {@link LaunchMark} of a process that is started next; all these marks are equally
    * long.
    */
   public static String newMark() {
@@ -126,7 +126,7 @@ public final class ProcessLauncher implements WorkerLauncher {
   }
 
   /**
-   * Goes on as if {@code spec} had been started as this process, which then begins.
+   * Continues as if {@code spec} had been started as this process, which then begins.
    *
    * @param process bears its mark, writes to the files of {@link #logsOf}
    */
@@ -151,7 +151,7 @@ public final class ProcessLauncher implements WorkerLauncher {
   }
 
   /**
-   * Gives a process to another listener; its former one hears no more.
+   * Gives a process to another listener; the former listener gets no more events.
    *
    * @return false if the process has ended
    */
@@ -174,7 +174,7 @@ public final class ProcessLauncher implements WorkerLauncher {
     listener.started(started.process.handle().pid());
   }
 
-  /** The warden knows of it before it is there: this process may be killed at any instant. */
+  /** The warden learns the mark before the process exists, because the agent may be killed at any instant. */
   private Process startMarked(ProcessBuilder builder, String mark) throws IOException {
     builder.environment().put(LaunchMark.VARIABLE, mark);
     if (warden == null) {
@@ -198,14 +198,14 @@ public final class ProcessLauncher implements WorkerLauncher {
   }
 
   /**
-   * What becomes of those whom an ended process has left behind.
+   * Kills or awaits the descendants of an ended process.
    *
-   * @return complete with {@code noticedNs} when its end can be told
+   * @return complete with {@code noticedNs} when the exit can be reported
    */
   private CompletableFuture<Long> remains(Started started, long noticedNs) {
     boolean done = started.process.exit().join() == 0 && started.graceNs > 0;
     if (started.killed || !ownGroups() || !done && !started.asked) {
-      killNow(started); // they hold memory and devices
+      killNow(started); // the descendants hold memory and devices
       return CompletableFuture.completedFuture(noticedNs);
     }
     var gone = new CompletableFuture<Long>();
@@ -235,7 +235,7 @@ public final class ProcessLauncher implements WorkerLauncher {
     try {
       remains.schedule(task, ns, TimeUnit.NANOSECONDS);
     } catch (RejectedExecutionException closed) {
-      // close() has killed all
+      // close() has killed all processes
     }
   }
 
@@ -274,12 +274,12 @@ public final class ProcessLauncher implements WorkerLauncher {
             .redirectError(ProcessBuilder.Redirect.appendTo(logs.getLast().toFile()));
     var environment = builder.environment();
     UserEnvironment.restore(environment);
-    environment.remove("MUSTER_TOKEN"); // the agent's own lets hosts join the run
+    environment.remove("MUSTER_TOKEN"); // the agent's own token lets hosts join the run
     environment.putAll(spec.environment());
     return builder;
   }
 
-  /** Where it writes its standard output and error; their folder is there then. */
+  /** Returns the files for a process's standard output and error, and creates their folder. */
   public static List<Path> logsOf(LaunchSpec spec) throws IOException {
     Files.createDirectories(
         spec.logs(),
@@ -287,7 +287,7 @@ public final class ProcessLauncher implements WorkerLauncher {
     return List.of(ProcessOutput.stdout(spec.logs()), ProcessOutput.stderr(spec.logs()));
   }
 
-  /** Whether each process leads a group, so that all that it starts can be ended with it. */
+  /** Whether each process leads a group, so that its descendants can be ended with it. */
   public boolean ownGroups() {
     return setsid != null;
   }
@@ -345,7 +345,7 @@ public final class ProcessLauncher implements WorkerLauncher {
     }
   }
 
-  /** Whoever has left a killed group; looks at every process of this machine. */
+  /** Kills the processes that have left a killed group; looks at every process of this machine. */
   private void killDaemons() {
     var marks = Set.copyOf(marksOfDaemons);
     LaunchMark.killBearers(marks);
@@ -365,7 +365,7 @@ public final class ProcessLauncher implements WorkerLauncher {
   }
 
   /**
-   * Kills all groups that still run and waits until the listeners know; then its warden has nothing
+   * Kills all groups that still run and waits until their exits are reported; then the warden has nothing
    * left to guard.
    */
   @Override

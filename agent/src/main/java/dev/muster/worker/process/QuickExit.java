@@ -4,18 +4,19 @@ import dev.muster.os.Posix;
 import java.util.List;
 
 /**
- * Ends a JVM that has closed what it must. {@link System#exit} waits 300 ms for threads in native
- * code, and the poller of virtual threads never leaves it; the end of every run would wait too.
+ * Ends a JVM at once, after the caller has closed its resources. {@link System#exit} waits 300 ms for threads in native
+ * code, and the poller of virtual threads never leaves native code, so every run would end 300 ms later.
  */
 public final class QuickExit {
-  /** By these, profilers and recorders get into the JVM; they write their files when it exits. */
-  private static final List<String> TOOLS = List.of("JDK_JAVA_OPTIONS", "JAVA_TOOL_OPTIONS");
+  /** These variables load profilers and recorders, which write their files when the JVM exits. */
+  private static final List<String> TOOL_VARIABLES =
+      List.of("JDK_JAVA_OPTIONS", "JAVA_TOOL_OPTIONS");
 
   private QuickExit() {}
 
-  /** Does not return. No shutdown hook runs, unless a tool may need one. */
+  /** Does not return. No shutdown hook runs, unless a profiler or a recorder may be loaded. */
   public static void exit(int code) {
-    if (TOOLS.stream().allMatch(name -> System.getenv(name) == null)) {
+    if (TOOL_VARIABLES.stream().allMatch(name -> System.getenv(name) == null)) {
       System.out.flush();
       System.err.flush();
       Posix.exit(code);

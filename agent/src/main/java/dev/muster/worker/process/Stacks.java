@@ -14,9 +14,9 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Where the threads of a process are, as its own runtime tells it: a JVM by the JDK's {@code jcmd},
- * a Python interpreter by its {@code faulthandler}, which needs no lock of the interpreter and so
- * answers for one that hangs, too. The process goes on as if nothing had happened.
+ * Reads the stacks of a process's threads from its own runtime: from a JVM with the JDK's {@code jcmd},
+ * and from Python with its {@code faulthandler}, which needs no interpreter lock and so also
+ * works in a hung process. The process continues undisturbed.
  */
 public final class Stacks {
   /** The same number as in {@code muster_stack.py}; it kills a process that has no handler. */
@@ -26,26 +26,26 @@ public final class Stacks {
   private static final int BYTES_MAX = 1 << 18;
   private static final int PROCESSES_MAX = 8;
   private static final long PATIENCE_MS = 2000;
-  private static final long LOOK_MS = 20;
-  private static final int CALM_LOOKS = 3;
+  private static final long POLL_MS = 20;
+  private static final int UNCHANGED_POLLS = 3;
 
   private Stacks() {}
 
   /**
    * Returns the stacks of a worker, or of its descendants if the worker is a shell script.
    *
-   * @throws IOException with why nothing is known
+   * @throws IOException the stacks cannot be read; the message says why
    */
   public static synchronized String of(long pid) throws IOException {
-    var told = told(pid);
-    if (told.isPresent()) {
-      return told.get();
+    var stacks = stacksOf(pid);
+    if (stacks.isPresent()) {
+      return stacks.get();
     }
     var all = new ArrayList<String>();
     var started =
         ProcessHandle.of(pid).stream().flatMap(ProcessHandle::descendants).limit(PROCESSES_MAX);
     for (var process : started.toList()) {
-      told(process.pid()).ifPresent(text -> all.add("process " + process.pid() + "\n" + text));
+      stacksOf(process.pid()).ifPresent(text -> all.add("process " + process.pid() + "\n" + text));
     }
     if (all.isEmpty()) {
       throw new IOException(
@@ -54,7 +54,7 @@ public final class Stacks {
     return String.join("\n", all);
   }
 
-  private static Optional<String> told(long pid) throws IOException {
+  private static Optional<String> stacksOf(long pid) throws IOException {
     var file = ofPython(pid);
     if (file.isPresent()) {
       return Optional.of(python(pid, file.get()));
@@ -82,7 +82,7 @@ public final class Stacks {
 
   // ---- Python
 
-  /** The file that it writes into: its own or its standard error, if it hears the signal. */
+  /** Returns the file to which Python dumps its stacks: a private file, or its standard error. Empty if it has no handler for the signal. */
   private static Optional<Path> ofPython(long pid) {
     try {
       boolean python =
@@ -91,7 +91,7 @@ public final class Stacks {
               .toString()
               .startsWith("python");
       var errors = Path.of("/proc/" + pid + "/fd/2");
-      return python && hears(pid)
+      return python && handlesSignal(pid)
           ? ownFile(pid).or(() -> Optional.of(errors).filter(Files::isRegularFile))
           : Optional.empty();
     } catch (IOException gone) {
@@ -114,7 +114,7 @@ public final class Stacks {
     }
   }
 
-  private static boolean hears(long pid) throws IOException {
+  private static boolean handlesSignal(long pid) throws IOException {
     for (var line : Files.readAllLines(Path.of("/proc/" + pid + "/status"))) {
       if (line.startsWith("SigCgt:")) {
         long caught = Long.parseUnsignedLong(line.substring("SigCgt:".length()).strip(), 16);
@@ -145,20 +145,20 @@ public final class Stacks {
     }
   }
 
-  /** It has no mark of its end, and is written at once. */
+  /** Waits until the file stops growing: a dump has no end marker, but is written at once. */
   private static void awaitEnd(FileChannel errors, long before) throws IOException {
     long untilNs = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(PATIENCE_MS);
     long size = before;
-    int calm = 0;
-    while (calm < CALM_LOOKS && System.nanoTime() < untilNs) {
+    int unchanged = 0;
+    while (unchanged < UNCHANGED_POLLS && System.nanoTime() < untilNs) {
       try {
-        Thread.sleep(LOOK_MS);
+        Thread.sleep(POLL_MS);
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
         return;
       }
       long now = errors.size();
-      calm = now > before && now == size ? calm + 1 : 0;
+      unchanged = now > before && now == size ? unchanged + 1 : 0;
       size = now;
     }
   }

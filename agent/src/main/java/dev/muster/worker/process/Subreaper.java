@@ -22,25 +22,25 @@ public final class Subreaper {
   private Subreaper() {}
 
   /**
-   * From now on they come to this process; again it does nothing.
+   * Makes this process inherit its orphaned descendants. A second call does nothing.
    *
    * @return whether the system allows it
    */
   public static synchronized boolean adopt() {
     if (!adopting && Posix.becomeSubreaper()) {
       adopting = true;
-      Thread.ofPlatform().daemon().name("orphans").start(Subreaper::takeNotice);
+      Thread.ofPlatform().daemon().name("orphans").start(Subreaper::reapOrphans);
     }
     return adopting;
   }
 
-  /** Java waits for its end, however late it has a core for that. */
+  /** Leaves the process's exit to Java, however late Java's thread gets a core. */
   static void leave(Process process) {
     claim(process.pid());
     process.onExit().thenAccept(ended -> release(ended.pid()));
   }
 
-  /** Keeps this process from being reaped here, because other code waits for its exit. */
+  /** Keeps a process from being reaped here, because other code waits for its exit. */
   static void claim(long pid) {
     CLAIMED.add(pid);
   }
@@ -49,7 +49,7 @@ public final class Subreaper {
     CLAIMED.remove(pid);
   }
 
-  private static void takeNotice() {
+  private static void reapOrphans() {
     long self = ProcessHandle.current().pid();
     Set<Long> ended = new HashSet<>();
     while (true) {

@@ -17,9 +17,9 @@ import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Ranks of a plain command that tell their steps. */
+/** Ranks of an unmanaged command that report their steps. */
 class AgentCommandTest {
-  private static final long FLOORS_MS = 12_000; // five, while code may still be compiled
+  private static final long FLOORS_MS = 12_000; // five floors, while code may still be compiled
 
   private final AgentFixture agent = new AgentFixture();
 

@@ -46,7 +46,7 @@ class SlowRanksTest {
     node.page(0, newest.number(), step, first, step).page(1, newest.number(), step, second, step);
   }
 
-  /** Then the bound is the floor. */
+  /** After ten steps, the hang timeout is the floor. */
   private void trainUntilStepTen() {
     passSeconds(11, step -> show(step, Phase.COMPUTING, Phase.COMPUTING));
   }

@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** What an agent tells its master in the place of processes that need their rank at their start. */
+/** An agent's reports to its master on behalf of processes that need their rank at their start. */
 class StandInTest {
   private static final Generation THIRD = new Generation(3);
   private static final ToAgent.Halt REGROUP =

@@ -10,7 +10,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Only a node that no other could replace outlives a pause that is longer than its lease. */
+/** Only a node that no other node could replace outlives a pause that is longer than its lease. */
 class SuspensionTest {
   private static AgentFixture leased(String door, boolean onlyNode) {
     var node = new AgentFixture(door).welcomed().ready(2);

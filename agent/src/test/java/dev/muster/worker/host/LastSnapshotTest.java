@@ -22,7 +22,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 class LastSnapshotTest {
   @TempDir Path folder;
 
-  /** Ends after so many waits, in each of which it writes so many bytes. */
+  /** Returns a write that moves {@code bytes} in each wait, and ends after {@code waits}. */
   private static Future<Boolean> write(int waits, long bytes) {
     return new CompletableFuture<>() {
       private int left = waits;

@@ -47,7 +47,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Two agents with a large shard each, in real files. The test is their ranks and their master. */
+/** Two agents with a large shard each, in real files. The test acts as their ranks and their master. */
 @Timeout(120)
 class ShardsOnTwoHostsTest {
   private static final long SHARD_BYTES = HeldSnapshots.IN_PLACE_BYTES_MIN;
@@ -115,7 +115,7 @@ class ShardsOnTwoHostsTest {
       return ask(request(step, last), ToWorker.Reserved.class);
     }
 
-    /** Returns whether there was a buffer for it. */
+    /** Returns whether there was a buffer for the step. */
     boolean saves(long step, boolean last) throws Exception {
       if (reserve(step, last).file() == null) {
         return false;

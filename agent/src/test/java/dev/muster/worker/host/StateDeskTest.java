@@ -43,8 +43,8 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * The test plays workers that have no writer of snapshots. Their state is a tensor of seven
- * numbers, of which each has a part.
+ * The test simulates workers that have no writer of snapshots. Their state is a tensor of seven
+ * numbers, of which each worker has a part.
  */
 @Timeout(60)
 class StateDeskTest {

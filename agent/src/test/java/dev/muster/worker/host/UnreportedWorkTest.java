@@ -20,7 +20,7 @@ class UnreportedWorkTest {
           _ -> new ProcessUsage(ownNs, 0),
           _ -> new ProcessUsage(ownNs, childrenBytes));
 
-  /** Whether it shows progress in the last of three such seconds. */
+  /** Whether the worker shows progress in the last of three such seconds. */
   private boolean progresses(Runnable second) {
     long before = 0;
     for (int i = 0; i < 3; i++) {

@@ -32,7 +32,7 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(120)
 @Tag("slow")
 class PreloadingLauncherTest {
-  /** Says whether it has loaded its library itself; {@code getpid} would prevent the preload. */
+  /** The script prints whether it has loaded its library itself; {@code getpid} would prevent the preload. */
   private static final String SCRIPT =
       "import os, sys, library\n"
           + "print(library.loaded_by == os.readlink('/proc/self'),"
@@ -249,7 +249,7 @@ class PreloadingLauncherTest {
     Files.writeString(script, SCRIPT + "print('once')\n");
     var launcher = launcher();
     start(launcher).printed();
-    // while it is imported for the second time, which is in the parent
+    // The library kills the process at its second import, which is in the parent.
     Files.writeString(
         libraries.resolve("library.py"),
         "import os\n"
@@ -314,7 +314,7 @@ class PreloadingLauncherTest {
     start(launcher).printed();
     assertThat(start(launcher).printed()).isEqualTo("True [] 1");
     assertThat(start(launcher).printed()).isEqualTo("True [] 2");
-    // Had they waited until their patience was over, a third time would have turned preload off.
+    // If the ranks had waited until their timeout, a third timeout would have turned preload off.
     assertThat(start(launcher).printed()).isEqualTo("True [] 3");
     launcher.close();
     assertThat(notes).isEmpty();

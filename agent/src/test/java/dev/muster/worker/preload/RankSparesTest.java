@@ -31,7 +31,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 @Timeout(120)
 @Tag("slow")
 class RankSparesTest {
-  /** It reads the rank, and tells whether it was imported before the file {@code restart} was. */
+  /** The library reads the rank, and records whether it was imported before the file {@code restart} existed. */
   private static final String LIBRARY =
       """
       import os, time

@@ -9,7 +9,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
 
-/** Records what a pool asks of its node. It starts processes only if it has a launcher. */
+/** Records a pool's requests to its node. This node starts processes only if it has a launcher. */
 final class SparesNode implements Spares.Node {
   final Set<Long> low = ConcurrentHashMap.newKeySet();
   final List<Boolean> training = new CopyOnWriteArrayList<>();

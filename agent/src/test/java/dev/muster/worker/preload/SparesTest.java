@@ -13,7 +13,7 @@ import java.util.Map;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** The workers that wait for a rank, beside one that recovers in place. */
+/** The workers that wait for a rank, beside a worker that recovers in place. */
 class SparesTest {
   private static final WorkerId RANK = WorkerId.parse("n0/0");
   private static final WorkerId SPARE = WorkerId.parse("n0/1");

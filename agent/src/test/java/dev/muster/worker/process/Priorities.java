@@ -13,7 +13,7 @@ import java.util.concurrent.locks.LockSupport;
 public final class Priorities {
   private Priorities() {}
 
-  /** Returns whether its session or its main thread yields to this process. */
+  /** Returns whether a process's session or main thread yields to this process. */
   public static boolean isLow(long pid) throws IOException {
     var session = Path.of("/proc/" + pid + "/autogroup");
     return Posix.priority(pid) > Posix.priority(0)

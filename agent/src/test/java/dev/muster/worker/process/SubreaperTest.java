@@ -10,7 +10,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Processes whose parents end below this one. */
+/** Descendants of this process whose parents end. */
 @Timeout(60)
 @Tag("slow")
 @Tag("gate")

@@ -17,7 +17,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The launcher script with a stand-in for the JVM, which notes with what it was started. */
+/** The launcher script with a fake JVM, which records how it was started. */
 class UserEnvironmentTest {
   private static final Path ROOT = Path.of("..").toAbsolutePath().normalize();
 
@@ -79,7 +79,7 @@ class UserEnvironmentTest {
     return noted;
   }
 
-  /** A PATH with what the script cannot do without. */
+  /** A PATH with only the programs that the script needs. */
   private String withoutGzip() throws IOException {
     var few = Files.createDirectory(temp.resolve("few"));
     for (var program : List.of("base64", "cat", "dirname", "find", "head", "readlink", "sed")) {
