@@ -20,13 +20,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * From one master to the others: a link to the port of each, by which it speaks and they are
- * silent. What is said while there is no link is lost. Any thread.
+ * One master's links to the other masters. Each link carries messages only from this
+ * master to the other. A message is lost if there is no link. Any thread.
  */
 public final class MasterLinks {
   private static final Logger LOG = LoggerFactory.getLogger(MasterLinks.class);
-  private static final Duration PAUSE = Duration.ofMillis(300);
-  private static final Duration LIFE = Duration.ofSeconds(1);
+  private static final Duration RECONNECT_PAUSE = Duration.ofMillis(300);
+  private static final Duration HEARTBEAT = Duration.ofSeconds(1);
   private static final Duration SILENCE = Duration.ofSeconds(4);
   private static final int PART_BYTES = 1 << 20;
   private static final ToMasters.Part ALIVE =
@@ -36,7 +36,7 @@ public final class MasterLinks {
   private final LinkIdentity identity;
   private final long round;
   private final Function<String, Optional<String>> addresses;
-  private final Map<String, Way> ways = new HashMap<>();
+  private final Map<String, Peer> peers = new HashMap<>();
   private final TimerThread heartbeats = new TimerThread("link-heartbeat");
   private volatile boolean closed;
 
@@ -54,7 +54,7 @@ public final class MasterLinks {
   /**
    * Connects to the other masters in the background, and again whenever a link is lost.
    *
-   * @param round is sent with everything, for {@link #ofOwnRound}; 0 unless the run is a named one
+   * @param round is sent with every message, for {@link #ofOwnRound}; 0 unless the run is a named one
    * @param addresses returns the HOST:PORT of a seat, or nothing; asked before every attempt
    */
   public static MasterLinks start(
@@ -64,29 +64,29 @@ public final class MasterLinks {
       long round,
       Function<String, Optional<String>> addresses) {
     var links = new MasterLinks(system, identity, round, addresses);
-    others.forEach(address -> links.ways.put(address, links.new Way(address)));
+    others.forEach(address -> links.peers.put(address, links.new Peer(address)));
     system.getWhenTerminated().thenRun(() -> links.close("this master ends"));
-    links.ways.values().forEach(Way::connect);
+    links.peers.values().forEach(Peer::connect);
     return links;
   }
 
   /** Returns whether the run has no other master. */
   public boolean isEmpty() {
-    return ways.isEmpty();
+    return peers.isEmpty();
   }
 
-  /** Says it to one of them. */
+  /** Sends a message to one master. */
   public void say(String address, ToMasters.Subject subject, byte[] whole) {
-    var way = ways.get(address);
-    if (way != null) {
-      way.say(subject, withRound(whole));
+    var peer = peers.get(address);
+    if (peer != null) {
+      peer.say(subject, withRound(whole));
     }
   }
 
-  /** Says it to all. */
+  /** Sends a message to all other masters. */
   public void say(ToMasters.Subject subject, byte[] whole) {
     var marked = withRound(whole);
-    ways.values().forEach(way -> way.say(subject, marked));
+    peers.values().forEach(peer -> peer.say(subject, marked));
   }
 
   private byte[] withRound(byte[] whole) {
@@ -96,8 +96,8 @@ public final class MasterLinks {
   }
 
   /**
-   * Returns what another master said; empty if it is of another round. Such a master still has the
-   * run's certificates, and the address that it knows may be this one's by now.
+   * Returns another master's message; empty if that master belongs to another round. Such a master still has the
+   * run's certificates, and the address that it knows may be this master's by now.
    */
   public Optional<byte[]> ofOwnRound(byte[] received) {
     if (round == 0) {
@@ -108,9 +108,9 @@ public final class MasterLinks {
         : Optional.empty();
   }
 
-  /** Whether the hosts of all others are up, and no master runs there. */
+  /** Whether the hosts of all other masters are up, and no master runs there. */
   public boolean nobodyListens() {
-    return !ways.isEmpty() && ways.values().stream().allMatch(Way::gone);
+    return !peers.isEmpty() && peers.values().stream().allMatch(Peer::gone);
   }
 
   /**
@@ -121,31 +121,31 @@ public final class MasterLinks {
    */
   public Map<String, String> mismatches(Optional<RunId> otherRun) {
     var found = new HashMap<String, String>();
-    ways.forEach((address, way) ->
-        LinkMismatch.of(way.mismatch, identity.run(), otherRun)
+    peers.forEach((address, peer) ->
+        LinkMismatch.of(peer.mismatch, identity.run(), otherRun)
             .ifPresent(difference -> found.put(address, difference)));
     return found;
   }
 
-  /** Sends what is on its way, then ends the links. */
+  /** Sends the queued messages, then ends the links. */
   public void close(String reason) {
     closed = true;
-    ways.values().forEach(way -> way.close(reason));
+    peers.values().forEach(peer -> peer.close(reason));
   }
 
   private void later(Duration pause, Runnable task) {
     system.scheduler().scheduleOnce(pause, task, system.executionContext());
   }
 
-  private final class Way implements Link.Owner {
+  private final class Peer implements Link.Owner {
     private final String address;
     private Link link; // null: none, or not proved yet
     private String lastFailure = "";
     private volatile InetSocketAddress tried; // by the latest attempt
     private volatile Exception mismatch; // null: none since the last link
-    private boolean gone; // was refused, and no link since
+    private boolean gone; // a connection was refused, and none has succeeded since
 
-    Way(String address) {
+    Peer(String address) {
       this.address = address;
     }
 
@@ -172,7 +172,7 @@ public final class MasterLinks {
     synchronized void say(ToMasters.Subject subject, byte[] whole) {
       var by = link;
       int from = 0;
-      do { // one after the other, so under the lock; a link that is full ends meanwhile
+      do { // the lock keeps the parts together; a link that is full ends meanwhile
         int to = Math.min(whole.length, from + PART_BYTES);
         if (by != null) {
           by.send(
@@ -192,10 +192,10 @@ public final class MasterLinks {
       }
     }
 
-    private synchronized void live(Link of) {
-      if (link == of) {
+    private synchronized void sendHeartbeats(Link current) {
+      if (link == current) {
         link.send(ALIVE);
-        heartbeats.schedule(system, LIFE, () -> live(of));
+        heartbeats.schedule(system, HEARTBEAT, () -> sendHeartbeats(current));
       }
     }
 
@@ -208,12 +208,12 @@ public final class MasterLinks {
         lastFailure = "";
       }
       LOG.info("connected to another master: address={}", address);
-      live(proved);
+      sendHeartbeats(proved);
     }
 
     @Override
     public void received(Link from, Message message) {
-      // it lives
+      // any message only shows that the other master is alive
     }
 
     @Override
@@ -244,7 +244,7 @@ public final class MasterLinks {
             lastFailure = reason;
           }
         }
-        later(PAUSE, this::connect);
+        later(RECONNECT_PAUSE, this::connect);
       }
     }
   }

@@ -26,10 +26,10 @@ final class OutgoingConnection implements FrameSink {
   private final SSLContext tls; // null: no TLS
   private final Duration silence;
   private final FrameQueue frames;
-  private volatile Selector selector; // null until it is connected
+  private volatile Selector selector; // null until the socket is connected
   private volatile Long closesAtNs; // null while the link is open
 
-  // These belong to the connection's thread.
+  // Only the connection's thread uses these fields.
   private Link link;
   private Runnable onHeard;
   private LinkSocket socket;

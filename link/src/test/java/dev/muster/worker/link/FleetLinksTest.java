@@ -31,7 +31,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** What keeps the links of a fleet from waiting for each other. */
+/** The links of a fleet do not wait for each other. */
 @Timeout(120)
 @Tag("slow")
 @Tag("gate")
@@ -128,7 +128,7 @@ class FleetLinksTest {
     var other =
         MasterLinks.start(
             links.system, identity(Role.MASTER, () -> {}), List.of(name(master)), 0, Optional::of);
-    do { // What is sent before there is a link is lost.
+    do { // A message is lost until there is a link.
       other.say(ToMasters.Subject.EVENT, new byte[0]);
     } while (links.fromMasters.poll(50, TimeUnit.MILLISECONDS) == null);
     return other;
@@ -152,7 +152,7 @@ class FleetLinksTest {
     registers(agent, "first");
     commands(first, agent);
 
-    // Only the standby link can have told it.
+    // Only the standby link can have told the agent.
     expect(agent.told, "down another master is the leader");
     expect(heard, "first left: it has gone to another master");
     registers(agent, "second");

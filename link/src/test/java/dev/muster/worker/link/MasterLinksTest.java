@@ -30,7 +30,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What masters say to each other, and how agents find the one that leads. */
+/** The messages between masters, and how agents find the leader. */
 @Timeout(120)
 @Tag("slow")
 class MasterLinksTest {
@@ -69,7 +69,7 @@ class MasterLinksTest {
     var master =
         MasterLinks.start(links.system, identity(Role.MASTER), List.of(address()), 0, Optional::of);
     String heard = null;
-    while (heard == null) { // what is said before there is a link is lost
+    while (heard == null) { // a message is lost until there is a link
       agent.say(Subject.STOP, new byte[1]);
       master.say(Subject.PROGRESS, new byte[0]);
       heard = links.fromMasters.poll(100, TimeUnit.MILLISECONDS);
@@ -141,7 +141,7 @@ class MasterLinksTest {
     assertThat(links.server.otherRun()).contains(run);
   }
 
-  /** Returns links whose attempts to connect have gone on until the condition held. */
+  /** Returns links whose attempts to connect have continued until the condition held. */
   private MasterLinks attemptUntil(
       LinkIdentity identity, String address, Predicate<MasterLinks> condition)
       throws InterruptedException {
@@ -209,7 +209,7 @@ class MasterLinksTest {
     expect(agent.told, "down the master became the leader");
     expect(agent.told, "up");
     agent.register(1);
-    expect(links.atMaster, "n0 Register"); // and not that it was gone
+    expect(links.atMaster, "n0 Register"); // and no report that the node was gone
     agent.client.close("end");
   }
 
