@@ -7,7 +7,7 @@ import java.util.Arrays;
 import java.util.stream.Stream;
 
 /**
- * What processes have used since they started, by /proc, with the children that they have reaped.
+ * The CPU time and I/O of processes since their start, from /proc, including the children that they have reaped.
  *
  * @param bytes read and written
  */
@@ -16,7 +16,7 @@ public record ProcessUsage(long cpuNs, long bytes) {
   private static final long TICK_NS = 10_000_000L;
   private static final int FIRST_TIME = 11; // of four, counted from the field after the name
 
-  /** Returns that of one process; nothing if it is gone. */
+  /** Returns the usage of one process; zero if the process is gone. */
   public static ProcessUsage of(long pid) {
     String stat = read(pid, "stat");
     long ticks =
@@ -34,7 +34,7 @@ public record ProcessUsage(long cpuNs, long bytes) {
     return new ProcessUsage(ticks * TICK_NS, bytes);
   }
 
-  /** Returns that of a process and all below it. This reads a file of each process of the host. */
+  /** Returns the usage of a process and its descendants. This method reads a file of each process of the host. */
   public static ProcessUsage withDescendants(long pid) {
     return ProcessHandle.of(pid).stream()
         .flatMap(process -> Stream.concat(Stream.of(process), process.descendants()))

@@ -3,7 +3,7 @@ package dev.muster.os;
 import java.util.OptionalLong;
 
 /**
- * Distinguishes a second signal from an impatient user from a duplicate of the first: {@code
+ * Distinguishes an impatient user's second signal from a duplicate of the first signal: {@code
  * timeout}, Slurm and Kubernetes signal a process and its group, or a whole job. Any thread may
  * call it.
  */

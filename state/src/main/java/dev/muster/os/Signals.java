@@ -8,9 +8,9 @@ import sun.misc.SignalHandler;
 
 /**
  * Signals that would end this process. SIGTERM, SIGINT and SIGHUP ask for a graceful end; a later
- * one, unless it came with the first, ends the process at once with 128 + signal, as users expect
- * of a second Ctrl-C. Others, by which schedulers announce an end to all processes of a job, are
- * left to the command that started it. SIGQUIT is the JVM's own: it dumps its threads and
+ * signal, unless it came with the first, ends the process at once with 128 + signal, as users expect
+ * of a second Ctrl-C. Other signals, by which schedulers announce an end to all processes of a job, are
+ * left to the command that started this process. SIGQUIT is the JVM's own: it dumps its threads and
  * continues.
  */
 public final class Signals {
@@ -41,7 +41,7 @@ public final class Signals {
   }
 
   /**
-   * All that come, instead of the end of this process.
+   * Passes each of these signals to a handler, instead of ending this process.
    *
    * @param heard gets the signal's number, on a thread of the JVM; must not block
    */
@@ -71,7 +71,7 @@ public final class Signals {
   }
 
   /**
-   * What was ignored when this process was started, as with nohup, stays so. A JVM started with
+   * A signal that was ignored when this process was started, as with nohup, stays ignored. A JVM started with
    * -Xrs keeps its own handling: it ends.
    */
   private static void handle(List<String> signals, SignalHandler handler) {

@@ -37,7 +37,7 @@ final class BlockCipher implements Carrier {
   private Direction sending;
   private Direction receiving;
 
-  /** With a key used for nothing else, and what it has been used for. */
+  /** One direction of the connection, with its own key and its count of records. */
   private static final class Direction {
     private final Cipher cipher;
     private final SecretKeySpec key;
@@ -81,7 +81,7 @@ final class BlockCipher implements Carrier {
       }
     }
 
-    /** The frame is not encrypted, but it cannot be another one. */
+    /** The frame is not encrypted, but it is authenticated. */
     private Cipher next() throws GeneralSecurityException {
       nonce.putLong(NONCE_BYTES - Long.BYTES, records++);
       cipher.init(mode, key, new GCMParameterSpec(8 * TAG_BYTES, nonce.array()));
@@ -124,7 +124,7 @@ final class BlockCipher implements Carrier {
     }
   }
 
-  /** The message has a proof of its own. */
+  /** Needs no checksum, because each record has an authentication tag. */
   @Override
   public int checksum(ByteBuffer block) {
     return 0;

@@ -26,7 +26,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The only thread of a media driver and its client. Aeron's own threads poll, which takes cores
- * from the ranks. This one sleeps until a datagram arrives or a transfer wakes it, and it wakes the
+ * from the ranks. This thread sleeps until a datagram arrives or a transfer wakes it, and it wakes the
  * transfers that wait for it. Thread-safe.
  */
 final class DriverThread implements AutoCloseable {
@@ -78,7 +78,7 @@ final class DriverThread implements AutoCloseable {
     return endpoint;
   }
 
-  /** Repeats a duty cycle, which returns how much work it did, until this is closed. */
+  /** Repeats a duty cycle, which returns how much work it did, until {@link #close}. */
   void start(IntSupplier dutyCycle) {
     Thread.ofPlatform().daemon().name("aeron-driver").start(() -> run(dutyCycle));
     started = true;

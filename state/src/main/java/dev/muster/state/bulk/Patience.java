@@ -26,7 +26,7 @@ final class Patience {
     this.seen = driver.signals();
   }
 
-  /** Between two tries. */
+  /** Waits between two attempts, unless the last attempt has made progress. */
   void wait(boolean progress) throws TransferException {
     if (progress) {
       waitedNs = 0;

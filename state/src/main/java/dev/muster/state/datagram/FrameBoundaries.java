@@ -13,7 +13,7 @@ import org.agrona.BitUtil;
 import org.agrona.concurrent.UnsafeBuffer;
 
 /**
- * Where to part memory that holds Aeron's frames one after the other. Nothing here depends on the
+ * Finds where to split memory that holds Aeron's frames one after the other. Nothing here depends on the
  * sizes of datagrams: a frame says how long it is. Pure.
  */
 final class FrameBoundaries {
@@ -23,9 +23,9 @@ final class FrameBoundaries {
   private FrameBoundaries() {}
 
   /**
-   * Bytes of the frame as it travels: of padding, of a heartbeat only the header does.
+   * Returns a frame's bytes on the wire. Padding and heartbeats send only their header.
    *
-   * @return 0: that is no frame
+   * @return 0 if the bytes are no frame
    */
   static int frameBytes(UnsafeBuffer frames, int at) {
     int length = FrameDescriptor.frameLength(frames, at);
@@ -40,9 +40,9 @@ final class FrameBoundaries {
 
   /**
    * How far one write may go whose datagrams have {@code datagram} bytes: frames of that size and
-   * at most one shorter one, which ends it.
+   * at most one shorter frame, which ends the write.
    *
-   * @return behind the last frame; past the first in any case
+   * @return the end of the last frame; the first frame is always included
    */
   static int sendable(UnsafeBuffer frames, int from, int to, int datagram) {
     int at = from + frameBytes(frames, from);
@@ -58,10 +58,10 @@ final class FrameBoundaries {
 
   /**
    * How far frames follow each other in one term of one stream, as if they had come in one
-   * datagram. Others join what came before them: sent again, of another stream, or not data.
+   * datagram. The kernel also joins other frames to them: retransmissions, frames of another stream, and frames without data.
    *
-   * @param to behind the last byte received
-   * @return behind the last of these frames; {@code to} or less; {@code from}: no whole frame is
+   * @param to the end of the received bytes
+   * @return the end of the last of these frames, at most {@code to}; {@code from} if no whole frame is
    *     there
    */
   static int insertable(UnsafeBuffer frames, int from, int to) {
@@ -83,7 +83,7 @@ final class FrameBoundaries {
     return at;
   }
 
-  /** Behind this frame; {@code at}: it is not whole, or no frame. */
+  /** Returns the end of this frame, or {@code at} if the bytes are no whole frame. */
   private static int next(UnsafeBuffer frames, int at, int to) {
     if (to - at < MIN_HEADER_LENGTH || frameVersion(frames, at) != CURRENT_VERSION) {
       return at;
@@ -92,7 +92,7 @@ final class FrameBoundaries {
     return bytes >= MIN_HEADER_LENGTH && bytes <= to - at ? at + bytes : at;
   }
 
-  /** With bytes to insert: a heartbeat has none, and stands alone. */
+  /** Whether the frame has bytes to insert. A heartbeat has none, and stands alone. */
   private static boolean data(UnsafeBuffer frames, int at) {
     return FrameDescriptor.frameType(frames, at) == HDR_TYPE_DATA
         && FrameDescriptor.frameLength(frames, at) > HEADER_LENGTH;

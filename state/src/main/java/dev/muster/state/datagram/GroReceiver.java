@@ -16,8 +16,8 @@ import org.agrona.concurrent.UnsafeBuffer;
 import org.agrona.concurrent.status.AtomicCounter;
 
 /**
- * Takes datagrams that the kernel has joined, and parts them where one frame does not follow the
- * other. The driver's receiving thread.
+ * Takes datagrams that the kernel has joined, and splits them where a frame does not continue the
+ * previous frame. Runs on the driver's receiving thread.
  */
 class GroReceiver extends ReceiveChannelEndpoint {
   private final AtomicCounter invalid;
@@ -35,7 +35,7 @@ class GroReceiver extends ReceiveChannelEndpoint {
     invalid = context.systemCounters().get(INVALID_PACKETS);
   }
 
-  /** Without the option one datagram comes at a time, which is the same with one part. */
+  /** Turns GRO on. Without GRO, each read has one datagram, which the same code handles. */
   @Override
   public void openChannel() {
     super.openChannel();

@@ -12,8 +12,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Sends what the driver has, which may be many frames, with one system call; each frame leaves as a
- * datagram of its own. Holds nothing back. The driver's sending thread.
+ * Sends the driver's buffer, which may have many frames, with one system call; each frame leaves as a
+ * datagram of its own. Holds nothing back. Runs on the driver's sending thread.
  */
 final class GsoSender extends SendChannelEndpoint {
   private static final Logger LOG = LoggerFactory.getLogger(GsoSender.class);
@@ -21,7 +21,7 @@ final class GsoSender extends SendChannelEndpoint {
 
   private final UnsafeBuffer frames = new UnsafeBuffer(0, 0);
   private int datagram; // bytes of the longest frame so far
-  private int refusals; // one after the other
+  private int refusals; // consecutive
 
   GsoSender(UdpChannel channel, AtomicCounter status, MediaDriver.Context context) {
     super(channel, status, context);
@@ -71,7 +71,7 @@ final class GsoSender extends SendChannelEndpoint {
     }
   }
 
-  /** By the network's card or its way to the peer, not by the socket. */
+  /** Counts a refusal by the network interface or by the route to the peer, rather than by the socket. */
   private void refused(IOException cause) {
     if (++refusals == REFUSALS_MAX) {
       UdpOffloadOptions.cut(sendDatagramChannel, 0);

@@ -11,12 +11,12 @@ public final class UdpOffloadChannels {
 
   private UdpOffloadChannels() {}
 
-  /** Whether this machine can. */
+  /** Whether this machine supports both offloads. */
   public static boolean supported() {
     return UdpOffloadOptions.supported();
   }
 
-  /** Lets a driver send and receive so. */
+  /** Makes a driver send and receive with offload. */
   public static MediaDriver.Context use(MediaDriver.Context context) {
     return context
         .sendChannelEndpointSupplier(GsoSender::new)
@@ -24,7 +24,7 @@ public final class UdpOffloadChannels {
   }
 
   /**
-   * What the driver hands over at once: its MTU, as it sees it.
+   * Returns the bytes that the driver hands over at once, which the driver takes for its MTU.
    *
    * @param datagramBytes the size of one datagram, a multiple of 32
    */

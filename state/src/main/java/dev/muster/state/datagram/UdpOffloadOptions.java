@@ -12,8 +12,8 @@ import java.nio.channels.DatagramChannel;
 import org.agrona.UnsafeApi;
 
 /**
- * The two options of a UDP socket (udp(7)) that save system calls: what one write sends leaves as
- * many datagrams, and what one read gets was many. Neither is in the JDK. Any thread.
+ * The two options of a UDP socket (udp(7)) that save system calls: one write sends
+ * many datagrams, and one read gets many datagrams. The JDK has neither option. Any thread.
  */
 final class UdpOffloadOptions {
   private static final int SOL_UDP = 17;
@@ -42,7 +42,7 @@ final class UdpOffloadOptions {
     }
   }
 
-  /** Whether this kernel, this JDK and this process have both. */
+  /** Whether this kernel, this JDK and this process support both options. */
   static boolean supported() {
     try (var socket = DatagramChannel.open()) {
       return cut(socket, 1024) && join(socket);
@@ -52,16 +52,16 @@ final class UdpOffloadOptions {
   }
 
   /**
-   * What is written leaves in datagrams of that size, the last one as it comes.
+   * Has each write split into datagrams of this size; the last datagram may be shorter.
    *
-   * @param bytes 0: as it is written
-   * @return false: refused, nothing has changed
+   * @param bytes 0: a write is not split
+   * @return false if the option was refused, and nothing has changed
    */
   static boolean cut(DatagramChannel socket, int bytes) {
     return set(socket, UDP_SEGMENT, bytes);
   }
 
-  /** One read may get several datagrams of one sender, all as long as the first but the last. */
+  /** Lets one read get several datagrams of one sender, which are equally long except for the last. */
   static boolean join(DatagramChannel socket) {
     return set(socket, UDP_GRO, 1);
   }

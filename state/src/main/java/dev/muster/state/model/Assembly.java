@@ -18,7 +18,7 @@ import java.util.SortedMap;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 
-/** Makes the tensors within a framework's files known to the checkpoint's reader, as whole ones. */
+/** Makes the tensors within a framework's files known to the checkpoint's reader, as whole tensors. */
 final class Assembly {
   private final CheckpointReader checkpoint;
   private final SortedMap<String, String> files;
@@ -26,9 +26,9 @@ final class Assembly {
   private int count;
 
   /**
-   * What one rank has saved of a tensor.
+   * One rank's part of a tensor.
    *
-   * @param offset of its first element within the whole
+   * @param offset of its first element within the whole tensor
    */
   record Part(List<Long> offset, Span span) {
     Box box() {
@@ -66,7 +66,7 @@ final class Assembly {
     return found;
   }
 
-  /** Returns a small file of JSON, which is empty if there is none. */
+  /** Returns the content of a small JSON file, or a missing node if there is no such file. */
   JsonNode json(String path) throws IOException {
     if (!files.containsKey(path)) {
       return MissingNode.getInstance();

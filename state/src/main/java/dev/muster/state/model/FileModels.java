@@ -13,39 +13,39 @@ final class FileModels {
 
   private FileModels() {}
 
-  /** By name; the one that the framework trains is {@link StateDicts#MODEL}. */
+  /** Returns the models by name; the model that the framework trains is {@link StateDicts#MODEL}. */
   static SortedMap<String, StateDict> of(CheckpointReader checkpoint) throws IOException {
     var files = new Assembly(checkpoint);
-    var found = new TreeMap<String, StateDict>();
+    var models = new TreeMap<String, StateDict>();
     try {
       for (var record : files.open("muster/rank-0\\.pt")) {
         for (var model : Pickle.items(Pickle.at(record.root(), "objects", "models")).entrySet()) {
-          found.put("" + model.getKey(), whole(files, record, model.getValue()));
+          models.put("" + model.getKey(), whole(files, record, model.getValue()));
         }
       }
       for (var file : files.open(OF_LIGHTNING)) {
-        addNested(found, "", files, file, Pickle.at(file.root(), "callbacks"));
+        addNested(models, "", files, file, Pickle.at(file.root(), "callbacks"));
         addNested(
-            found,
+            models,
             "current_model_state",
             files,
             file,
             Pickle.at(file.root(), "current_model_state"));
-        found.put(StateDicts.MODEL, whole(files, file, Pickle.at(file.root(), "state_dict")));
+        models.put(StateDicts.MODEL, whole(files, file, Pickle.at(file.root(), "state_dict")));
       }
       for (var file : files.open(OF_TRAINER)) {
-        found.put(StateDicts.MODEL, whole(files, file, file.root()));
+        models.put(StateDicts.MODEL, whole(files, file, file.root()));
       }
-      found.putAll(
+      models.putAll(
           RankShards.of(files, files.paths("trainer_state\\.json|" + OF_LIGHTNING).isEmpty()));
-      found.putAll(RankPieces.of(files));
-      ZeroFiles.of(files).ifPresent(dict -> found.put(StateDicts.MODEL, dict));
+      models.putAll(RankPieces.of(files));
+      ZeroFiles.of(files).ifPresent(dict -> models.put(StateDicts.MODEL, dict));
     } catch (RuntimeException malformed) {
       throw new IOException(
           "the framework's files have an unknown structure: " + malformed, malformed);
     }
-    found.values().removeIf(each -> each.tensors.isEmpty() && each.obstacle == null);
-    return found;
+    models.values().removeIf(each -> each.tensors.isEmpty() && each.obstacle == null);
+    return models;
   }
 
   private static StateDict whole(Assembly files, TorchFile file, Object state) throws IOException {
@@ -54,17 +54,17 @@ final class FileModels {
 
   /** A callback may keep a moving average anywhere in its state. */
   private static void addNested(
-      Map<String, StateDict> found, String name, Assembly files, TorchFile file, Object value)
+      Map<String, StateDict> models, String name, Assembly files, TorchFile file, Object value)
       throws IOException {
     var items = Pickle.items(value);
     if (!items.isEmpty()
         && items.values().stream().allMatch(TorchFile::isTensor)
         && !name.startsWith("ModelCheckpoint")) {
-      found.put(name, whole(files, file, value));
+      models.put(name, whole(files, file, value));
     } else if (name.chars().filter(letter -> letter == '/').count() < 2) {
       for (var item : items.entrySet()) {
         addNested(
-            found,
+            models,
             (name.isEmpty() ? "" : name + "/") + item.getKey(),
             files,
             file,

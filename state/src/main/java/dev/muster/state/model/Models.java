@@ -31,7 +31,7 @@ public final class Models {
   /**
    * The tensors of a model under the keys that {@code load_state_dict} expects.
    *
-   * @param notes what the user should know about them
+   * @param notes remarks on the tensors for the user
    */
   public record Selection(List<Export.Tensor> tensors, List<String> notes) {}
 
@@ -40,7 +40,7 @@ public final class Models {
     return new Models(checkpoint);
   }
 
-  /** The names of its modules; if it records none, those of all its dicts of tensors. */
+  /** The names of the checkpoint's modules; if it records none, the names of all its dicts of tensors. */
   public List<String> names() {
     var modules = dicts.keySet().stream().filter(name -> dicts.get(name).module).toList();
     return modules.isEmpty() ? List.copyOf(dicts.keySet()) : modules;
@@ -80,7 +80,7 @@ public final class Models {
   /**
    * Selects one model, or merges several, such as the stages of a pipeline.
    *
-   * @param names each that of a model, optionally followed by the path of a submodule: {@code
+   * @param names each the name of a model, optionally followed by the path of a submodule: {@code
    *     ema.module}
    * @throws IOException a name is unknown, keys collide, or safetensors cannot hold a tensor
    */

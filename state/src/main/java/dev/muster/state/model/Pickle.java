@@ -32,7 +32,7 @@ final class Pickle extends Unpickler {
     /** Its {@code __dict__}. */
     final Map<Object, Object> attributes = new LinkedHashMap<>();
 
-    /** Those of the call that makes it. */
+    /** The arguments of the call that makes the object. */
     List<Object> arguments = List.of();
 
     Node(String type) {

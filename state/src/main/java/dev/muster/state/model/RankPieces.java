@@ -93,9 +93,9 @@ final class RankPieces {
   }
 
   /**
-   * A rank's other state has the tensors that are not sharded, and null for the others.
+   * A rank's other state has the tensors that are not sharded, and null for each sharded tensor.
    *
-   * @param added matches what the container of the stages has added to the names
+   * @param added matches the text that the container of the stages has added to the names
    */
   private void fillFromTitan(StateDict dict, String added, String... path) throws IOException {
     dict.dataParallel = Set.of();

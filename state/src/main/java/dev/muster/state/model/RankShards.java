@@ -15,8 +15,8 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * The models in the files {@code muster/shards-RANK.pt}, which a wrapped loop writes, and a
- * framework under FSDP. See Python's {@code muster._frameworks.shards} and {@code shard_names}.
+ * The models in the files {@code muster/shards-RANK.pt}, which a wrapped loop, or a
+ * framework under FSDP, writes. See Python's {@code muster._frameworks.shards} and {@code shard_names}.
  */
 final class RankShards {
   private final Assembly files;
@@ -129,7 +129,7 @@ final class RankShards {
     return files.whole(ranks.getFirst().span(value));
   }
 
-  /** Returns null for one that no rank has saved, such as the frozen base of an adapter. */
+  /** Returns null for a parameter that no rank has saved, such as the frozen base of an adapter. */
   private StateDict.Entry parameter(String name) throws IOException {
     var holders =
         ranks.stream().filter(rank -> Pickle.at(rank.root(), "parameters", name) != null).toList();
@@ -170,7 +170,7 @@ final class RankShards {
     return files.whole(span);
   }
 
-  /** Such a file describes only the optimizer's shards, which are cut like their parameters. */
+  /** An earlier release's file describes only the optimizer's shards, which are cut like their parameters. */
   private StateDict.Entry ofEarlierRelease(String name, List<TorchFile> holders)
       throws IOException {
     var layout = layoutOf(Pickle.at(holders.getFirst().root(), "parameters", name));

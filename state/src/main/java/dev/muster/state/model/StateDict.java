@@ -17,13 +17,13 @@ final class StateDict {
   /** Paths of its DistributedDataParallel and DataParallel modules; null if not recorded. */
   Set<String> dataParallel;
 
-  /** Why it cannot be exported; null if it can. */
+  /** Why the dict cannot be exported; null if it can. */
   String obstacle;
 
-  /** Whether no optimizer trains it, if the checkpoint tells. */
+  /** Whether the checkpoint records that no optimizer trains the model. */
   boolean isUntrained;
 
-  /** Whether it is known to be that of a {@code torch.nn.Module}. */
+  /** Whether the dict is known to belong to a {@code torch.nn.Module}. */
   boolean module;
 
   /**
@@ -31,7 +31,7 @@ final class StateDict {
    *
    * @param stored its name in the checkpoint
    * @param shape as the script had it; the checkpoint may hold a scalar as a vector
-   * @param dtype PyTorch's name for it; empty for a Java trainer
+   * @param dtype PyTorch's name for its type; empty for a Java trainer
    * @param strides as in {@code Export.Tensor}
    */
   record Entry(String stored, List<Long> shape, String dtype, List<Long> strides) {

@@ -15,10 +15,10 @@ import java.util.TreeMap;
 
 /**
  * Finds the state dicts in a checkpoint. A script's checkpoint describes its structure in a pickle
- * (python/muster/_tensors/skeleton.py); that of a Java trainer has only the names of its tensors.
+ * (python/muster/_tensors/skeleton.py); a Java trainer's checkpoint has only the names of its tensors.
  */
 final class StateDicts {
-  /** Also the name of those tensors of a Java trainer that have no prefix. */
+  /** The default model's name, which also stands for a Java trainer's tensors without a prefix. */
   static final String MODEL = "model";
 
   private static final String SKELETON = "muster\\.rest(\\.\\d+)?";
@@ -33,7 +33,7 @@ final class StateDicts {
 
   private StateDicts() {}
 
-  /** By name; one that is nested in another object is named by its path, {@code ema/shadow}. */
+  /** Returns the dicts by name; a dict that is nested in another object is named by its path, {@code ema/shadow}. */
   static SortedMap<String, StateDict> of(CheckpointReader checkpoint) throws IOException {
     var dicts = new StateDicts();
     var tensors = checkpoint.tensors();

@@ -18,7 +18,7 @@ import java.util.TreeSet;
 import java.util.stream.IntStream;
 
 /**
- * A file of {@code torch.save} within a checkpoint: its pickle, and where each tensor's bytes lie.
+ * A file of {@code torch.save} within a checkpoint: its pickle, and where each tensor's bytes are stored.
  * The JDK reads a zip archive only from a file of its own, and does not tell an entry's offset.
  */
 final class TorchFile {
@@ -49,7 +49,7 @@ final class TorchFile {
       return Box.whole(shape).elements();
     }
 
-    /** Returns the elements from its first to its last in memory. */
+    /** Returns the number of elements from the tensor's first to its last in memory. */
     long extent() {
       return strides.isEmpty()
           ? elements()
@@ -135,7 +135,7 @@ final class TorchFile {
     return Optional.ofNullable(entries.get(name)).orElseThrow(this::malformed);
   }
 
-  /** The header is checked against the directory, since a checksum would cost a block for each. */
+  /** The header is checked against the directory, since a checksum would cost a block for each entry. */
   private long dataOffset(Entry entry) throws IOException {
     var header = read(entry.headerOffset, HEADER_BYTES, false);
     long offset = entry.headerOffset + HEADER_BYTES + header.getChar(26) + header.getChar(28);
@@ -169,7 +169,7 @@ final class TorchFile {
   }
 
   /**
-   * Returns where a tensor of the pickle lies.
+   * Returns where a tensor of the pickle is stored.
    *
    * @throws UnexportableException it is no dense tensor of a type that safetensors has
    */

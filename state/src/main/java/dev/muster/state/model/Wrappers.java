@@ -7,7 +7,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** Removes from the keys of one state dict what PyTorch's wrapper modules have added to them. */
+/** Removes the path elements that PyTorch's wrapper modules have added to the keys of one state dict. */
 final class Wrappers {
   /** Attributes of torch.compile, FSDP and activation checkpointing; they mean nothing else. */
   private static final Set<String> PRIVATE =
@@ -84,7 +84,7 @@ final class Wrappers {
     return String.join(".", plain);
   }
 
-  /** What the user should know about the decisions that were made from names alone. */
+  /** Returns remarks for the user on the decisions that were made from names alone. */
   List<String> notes() {
     return notes;
   }

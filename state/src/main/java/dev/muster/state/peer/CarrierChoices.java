@@ -10,13 +10,13 @@ import java.util.concurrent.TimeUnit;
  * that again. It reads no clock. Thread-safe.
  */
 final class CarrierChoices {
-  /** A cause may pass, such as a busy host, so Aeron is tried again at doubling intervals. */
+  /** The cause of a fallback may pass, such as a busy host, so Aeron is tried again at doubling intervals. */
   static final long RETRY_NS_MIN = TimeUnit.SECONDS.toNanos(10);
 
   static final long RETRY_NS_MAX = TimeUnit.MINUTES.toNanos(10);
 
   /** TCP must win by this factor, because short measurements on a training host are noisy. */
-  private static final double CLEARLY = 1.5;
+  private static final double TCP_FACTOR_MIN = 1.5;
 
   private record Choice(boolean aeron, boolean measured, long atNs, long retryNs) {}
 
@@ -24,7 +24,7 @@ final class CarrierChoices {
   private boolean probesPass = true;
 
   static boolean tcpClearlyFaster(long tcpNs, long aeronNs) {
-    return aeronNs > CLEARLY * tcpNs;
+    return aeronNs > TCP_FACTOR_MIN * tcpNs;
   }
 
   synchronized boolean known(InetSocketAddress peer) {
@@ -62,7 +62,7 @@ final class CarrierChoices {
             : nowNs - choice.atNs() >= choice.retryNs());
   }
 
-  /** Chooses Aeron, and returns whether that is news. */
+  /** Chooses Aeron, and returns whether the choice has changed. */
   synchronized boolean chooseAeron(InetSocketAddress peer, boolean measured) {
     var before = choices.get(peer);
     choices.put(peer, new Choice(true, measured, 0, before == null ? 0 : before.retryNs()));
@@ -70,7 +70,7 @@ final class CarrierChoices {
     return before == null || !before.aeron();
   }
 
-  /** Chooses TCP, and returns whether that is news. */
+  /** Chooses TCP, and returns whether the choice has changed. */
   synchronized boolean chooseTcp(InetSocketAddress peer, long nowNs) {
     var before = choices.get(peer);
     long retryNs =

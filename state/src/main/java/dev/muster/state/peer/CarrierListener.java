@@ -3,7 +3,7 @@ package dev.muster.state.peer;
 import dev.muster.protocol.job.BulkCarrier;
 import java.net.InetSocketAddress;
 
-/** Learns what carries snapshots to and from each peer on another host. */
+/** Learns whether Aeron or TCP carries snapshots to and from each peer on another host. */
 @FunctionalInterface
 public interface CarrierListener {
   /**

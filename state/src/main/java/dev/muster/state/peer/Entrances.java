@@ -26,7 +26,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The further addresses at which a store listens. It opens one only when a peer of the run, which
+ * The further addresses at which a store listens. The store opens an address only when a peer of the run, which
  * has proved itself at the first address, has an interface in the same subnet. Thread-safe.
  */
 final class Entrances implements AutoCloseable {
@@ -51,7 +51,7 @@ final class Entrances implements AutoCloseable {
   }
 
   /**
-   * What a store answers.
+   * A store's answer.
    *
    * @param megabits the speed of the interface with its first address; 0: unknown
    */
@@ -147,6 +147,6 @@ final class Entrances implements AutoCloseable {
       closed = true;
       open = List.copyOf(servers.values());
     }
-    open.forEach(BulkServer::close); // outside the lock, since this waits for their handlers
+    open.forEach(BulkServer::close); // outside the lock, since closing waits for the handlers
   }
 }

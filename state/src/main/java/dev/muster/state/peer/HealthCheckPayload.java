@@ -17,11 +17,11 @@ import java.util.Locale;
 import java.util.stream.IntStream;
 
 /**
- * Numbers that a node adds to those of another one, to see what the way between them is worth. Each
- * sum is known before.
+ * Numbers that a node fetches from another node and adds to its own, to test the speed and the correctness of the network between them. Each
+ * sum is known in advance.
  */
 final class HealthCheckPayload {
-  /** A gigabit a second takes 67 ms for them. */
+  /** The payload takes 67 ms at 1 Gbit/s. */
   static final int BYTES = 8 << 20;
 
   private static final int SUM = 1 << 30;
@@ -29,7 +29,7 @@ final class HealthCheckPayload {
   private static final int PERIOD_BYTES = PERIOD * Integer.BYTES;
   private static final int[] THEIRS = IntStream.range(0, PERIOD).map(own -> SUM - own).toArray();
   private static final int TIMES = 4;
-  private static final long ENOUGH_NS = 500_000_000; // a slow way needs no second look
+  private static final long ENOUGH_NS = 500_000_000; // a slow network is measured only once
   private static final byte[] REQUEST = "summands".getBytes(US_ASCII);
 
   private HealthCheckPayload() {}
@@ -38,7 +38,7 @@ final class HealthCheckPayload {
     return Arrays.equals(request, REQUEST);
   }
 
-  /** This node's. */
+  /** Returns this node's numbers. */
   static Offer offer() {
     return new Offer(REQUEST, new Numbers());
   }
@@ -69,7 +69,7 @@ final class HealthCheckPayload {
     }
   }
 
-  /** Returns what it takes at best, in ns. */
+  /** Fetches and adds the peer's numbers a few times, and returns the shortest time in ns. */
   static long addUp(BulkConnection connection) throws TransferException {
     final long beganNs = System.nanoTime();
     long bestNs = Long.MAX_VALUE;
@@ -88,12 +88,12 @@ final class HealthCheckPayload {
     return Math.max(1, System.nanoTime() - startNs);
   }
 
-  /** Returns the speed of a fetch that has taken this long, for people. */
+  /** Returns the speed of a fetch that has taken this long, as text. */
   static String rate(long ns) {
     return String.format(Locale.ROOT, "%.0f MB/s", BYTES * 1e3 / ns);
   }
 
-  /** Arrays, as their code is fast before it is compiled. */
+  /** Uses an array, because array code is fast even before the JVM compiles it. */
   private static void add(long offset, MemorySegment block) throws IOException {
     int first = (int) (offset / Integer.BYTES);
     int[] numbers = block.toArray(JAVA_INT_UNALIGNED);

@@ -24,14 +24,14 @@ record HostInterface(String name, String address, int prefixBits, long megabits)
 
   /** Returns this host's interfaces that are up and could lead to other hosts. */
   static List<HostInterface> all() {
-    var found = new ArrayList<HostInterface>();
+    var interfaces = new ArrayList<HostInterface>();
     try {
-      for (var card : NetworkInterface.networkInterfaces().toList()) {
-        for (var each : card.isUp() ? card.getInterfaceAddresses() : List.<InterfaceAddress>of()) {
+      for (var nic : NetworkInterface.networkInterfaces().toList()) {
+        for (var each : nic.isUp() ? nic.getInterfaceAddresses() : List.<InterfaceAddress>of()) {
           var ip = InetAddress.getByAddress(each.getAddress().getAddress());
           if (!ip.isLoopbackAddress() && !ip.isLinkLocalAddress()) {
-            var name = card.getName();
-            found.add(
+            var name = nic.getName();
+            interfaces.add(
                 new HostInterface(
                     name, ip.getHostAddress(), each.getNetworkPrefixLength(), megabits(name)));
           }
@@ -40,10 +40,10 @@ record HostInterface(String name, String address, int prefixBits, long megabits)
     } catch (IOException e) { // an interface has gone meanwhile, as those of containers do
       LOG.info("the list of network interfaces is incomplete: reason={}", e.toString());
     }
-    return found;
+    return interfaces;
   }
 
-  /** Bridges, tunnels and veth pairs have no device, and report a speed that says nothing. */
+  /** Bridges, tunnels and veth pairs have no device, and report a meaningless speed. */
   private static long megabits(String name) {
     var folder = Path.of("/sys/class/net", name);
     try {

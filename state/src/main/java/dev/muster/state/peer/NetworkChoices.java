@@ -17,16 +17,16 @@ import org.slf4j.LoggerFactory;
  * Thread-safe.
  *
  * <p>The first transfer with a peer starts a survey on another thread, and waits briefly for it.
- * The speeds that the hardware reports decide; where one is unknown, a measurement does.
+ * The speeds that the hardware reports decide; where a speed is unknown, a measurement decides.
  */
 final class NetworkChoices {
   private static final Logger LOG = LoggerFactory.getLogger(NetworkChoices.class);
   private static final Duration RETRY = Duration.ofMinutes(10);
 
-  /** Short measurements on a training host are noisy. */
-  private static final double CLEARLY = 1.5;
+  /** Another network must win by this factor, because short measurements on a training host are noisy. */
+  private static final double FASTER_FACTOR_MIN = 1.5;
 
-  private static final int ROUNDS = 2; // the first one may run code that is not compiled yet
+  private static final int MEASUREMENTS = 2; // the first may run code that is not compiled yet
 
   /**
    * Where a peer's transfers go.
@@ -52,7 +52,7 @@ final class NetworkChoices {
   private final Map<InetSocketAddress, InetSocketAddress> firstAddresses =
       new ConcurrentHashMap<>();
 
-  /** False since a survey was slow, as all are behind a firewall that drops packets. */
+  /** False since a survey was slow, as all surveys are behind a firewall that drops packets. */
   private volatile boolean isWorthWaiting = true;
 
   NetworkChoices(Routes routes, Entrances own, Duration surveyWait) {
@@ -180,12 +180,12 @@ final class NetworkChoices {
     }
     long otherNs = Long.MAX_VALUE;
     long bestNs = Long.MAX_VALUE;
-    for (int round = 0; round < ROUNDS; round++) {
+    for (int i = 0; i < MEASUREMENTS; i++) {
       bestNs = Math.min(bestNs, routes.overTcp(best.socket(), HealthCheckPayload::fetchNs));
       otherNs = Math.min(otherNs, routes.overTcp(other.socket(), HealthCheckPayload::fetchNs));
     }
     return new Speeds(
-        bestNs > CLEARLY * otherNs,
+        bestNs > FASTER_FACTOR_MIN * otherNs,
         "moves %s, against %s"
             .formatted(HealthCheckPayload.rate(otherNs), HealthCheckPayload.rate(bestNs)));
   }

@@ -15,7 +15,7 @@ import org.slf4j.LoggerFactory;
 /**
  * Runs each transfer over Aeron or TCP, as {@code muster.transport} asks. Thread-safe.
  *
- * <p>Under {@code auto}, the first transfer with a peer starts a probe on another thread. It waits
+ * <p>Under {@code auto}, the first transfer with a peer starts a probe on another thread. The transfer waits
  * briefly for the result and otherwise takes TCP, so a firewall that drops UDP costs a recovery no
  * timeout. Both carriers are measured later, after a large copy, when nothing waits for the result.
  */
@@ -28,12 +28,12 @@ final class Routes implements AutoCloseable {
   /** Short, because a false alarm only moves a pair to TCP for a while. */
   private static final Duration STALL = Duration.ofSeconds(3);
 
-  /** The first rounds run code that the JVM has not compiled yet. */
-  private static final int ROUNDS_MAX = 16;
+  /** The first measurements run code that the JVM has not compiled yet. */
+  private static final int MEASUREMENTS_MAX = 16;
 
   private static final long COMPARISON_NS_MAX = Duration.ofSeconds(5).toNanos();
 
-  private static final int WARM_UP_ROUNDS = 48;
+  private static final int WARM_UP_FETCHES = 48;
 
   private final InetAddress own;
   private final Duration stall;
@@ -78,7 +78,7 @@ final class Routes implements AutoCloseable {
   <T> T run(InetSocketAddress peer, Calls.Transfer<T> transfer) throws TransferException {
     isUsed = true;
     if (own.equals(peer.getAddress())) {
-      return tcp.run(peer, transfer); // no network lies between them
+      return tcp.run(peer, transfer); // the peer is on this host
     }
     return switch (setting) {
       case TCP -> {
@@ -100,7 +100,7 @@ final class Routes implements AutoCloseable {
   void warmUp(InetSocketAddress self) throws TransferException {
     var likely = setting == BulkCarrier.TCP ? tcp : aeron;
     try {
-      for (int round = 0; round < WARM_UP_ROUNDS && !isUsed; round++) {
+      for (int count = 0; count < WARM_UP_FETCHES && !isUsed; count++) {
         likely.run(self, measurement);
       }
     } finally {
@@ -108,12 +108,12 @@ final class Routes implements AutoCloseable {
     }
   }
 
-  /** The next transfer with this address chooses its carrier anew, and reports it. */
+  /** The next transfer with this address chooses its carrier again, and reports the choice. */
   void forget(InetSocketAddress peer) {
     choices.forget(peer);
   }
 
-  /** Other failures would recur over TCP, or undo what caused them, such as dropping a copy. */
+  /** Falls back to TCP only if the carrier has failed. Any other failure would recur over TCP, or the retry would undo its cause, such as the dropping of a copy. */
   private <T> T withFallback(InetSocketAddress peer, Calls.Transfer<T> transfer)
       throws TransferException {
     try {
@@ -168,11 +168,11 @@ final class Routes implements AutoCloseable {
     long aeronNs = Long.MAX_VALUE;
     long tcpNs = Long.MAX_VALUE;
     boolean slower = true;
-    for (int round = 1; round <= ROUNDS_MAX; round++) {
+    for (int count = 1; count <= MEASUREMENTS_MAX; count++) {
       aeronNs = Math.min(aeronNs, aeron.run(peer, measurement));
       tcpNs = Math.min(tcpNs, tcp.run(peer, measurement));
       slower = CarrierChoices.tcpClearlyFaster(tcpNs, aeronNs);
-      if (round > 1 && (!slower || System.nanoTime() - startNs > COMPARISON_NS_MAX)) {
+      if (count > 1 && (!slower || System.nanoTime() - startNs > COMPARISON_NS_MAX)) {
         break;
       }
     }

@@ -7,14 +7,14 @@ import java.util.Collection;
 import java.util.List;
 
 /**
- * A tensor {@code [a, b, …]} has the bytes of one {@code [a × b, …]}. Trainers that cut such a
- * tensor along {@code b} name it by the first shape, others by the second, and each reads what the
- * other has stored. Pure.
+ * A tensor {@code [a, b, …]} has the same bytes as a tensor {@code [a × b, …]}. Trainers that cut such a
+ * tensor along {@code b} name it by the first shape, other trainers by the second shape, and each kind can read the
+ * other kind's saved state. Pure.
  */
 final class MergedLeadingAxes {
   private MergedLeadingAxes() {}
 
-  /** The target in the shape of the pieces, in as many parts as that takes; else as it is. */
+  /** Returns the target in the shape of the pieces, in as many parts as that takes; unchanged if the shapes are not related in this way. */
   static List<Target> of(Target target, Collection<Piece> pieces) {
     long[] wanted = sides(target.wanted().shape());
     var shapes = pieces.stream().map(Piece::shape).distinct().toList();
@@ -28,7 +28,7 @@ final class MergedLeadingAxes {
     return merged(stored, wanted) ? planes(target, stored) : List.of(target);
   }
 
-  /** Whether the first two sides of one are the first of the other. */
+  /** Whether {@code together} is {@code apart} with its first two axes merged. */
   private static boolean merged(long[] apart, long[] together) {
     return apart.length == together.length + 1
         && apart.length > 1
@@ -65,7 +65,7 @@ final class MergedLeadingAxes {
     return parts;
   }
 
-  /** The memory behind that of the parts before. */
+  /** Returns a part whose memory follows the memory of the earlier parts. */
   private static Target part(Target target, long[] shape, long[][] box, List<Target> before) {
     long from = before.stream().mapToLong(part -> part.wanted().bytes()).sum();
     var sides = Arrays.stream(shape).boxed().toList();

@@ -7,25 +7,25 @@ import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 
-/** A whole state of one step, in pieces. Any thread, so that the ranks of a node can share one. */
+/** A whole state of one step, in pieces. Any thread, so that the ranks of a node can share a source. */
 public interface StateSource extends Closeable {
   /**
-   * What a piece has in common with a box is to be copied.
+   * A request to copy the overlap of a piece and a box.
    *
-   * @param target of exactly {@code box}; the rest of it stays
+   * @param target of exactly {@code box}; elements outside the overlap stay unchanged
    */
   record Copy(Piece piece, Box box, Sink target) {}
 
-  /** The last one applied. */
+  /** The last step that was applied. */
   long step();
 
-  /** The group that had applied it. */
+  /** The generation that applied that step. */
   long generation();
 
-  /** What there is, in the order of preference; copies of a piece are named, too. */
+  /** The available pieces, in the order of preference; copies of a piece are listed, too. */
   List<Piece> pieces();
 
-  /** What was expected to be there and is not, a sentence each; explains what may be missing. */
+  /** A sentence for each expected part that is absent, which may explain missing pieces. */
   List<String> absent();
 
   /**

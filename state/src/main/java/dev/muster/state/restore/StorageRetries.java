@@ -10,8 +10,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Repeats a read from storage that may be away for a moment. Of several damaged checkpoints, only
- * the first one waits. Any thread.
+ * Repeats a read from storage that may be away for a moment. If several checkpoints are damaged, only
+ * the read of the first waits between attempts. Any thread.
  */
 public final class StorageRetries {
   private static final Logger LOG = LoggerFactory.getLogger(StorageRetries.class);
@@ -38,7 +38,7 @@ public final class StorageRetries {
 
   /**
    * Reads a checkpoint. Its failure is tagged as an outage unless the storage answers, because
-   * training would otherwise resume behind a sound checkpoint when the storage returns.
+   * training would otherwise resume from a step before a sound checkpoint when the storage returns.
    */
   public <T> T read(Read<T> read, Read<CheckpointStorage> storage) throws IOException {
     try {

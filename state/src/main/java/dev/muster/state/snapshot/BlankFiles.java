@@ -12,9 +12,9 @@ import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BooleanSupplier;
 
 /**
- * Snapshot files in shared memory whose pages are taken before copies from other hosts arrive in
+ * Snapshot files in shared memory whose pages are allocated before copies from other hosts arrive in
  * them. Fresh pages cost more than the transfer itself. A blank file has the name of an unfinished
- * one, so no reader finds it. Thread-safe.
+ * snapshot, so no reader finds it. Thread-safe.
  */
 public final class BlankFiles {
   private static final String PREFIX = "blank-";
@@ -36,7 +36,7 @@ public final class BlankFiles {
         .forEach(SnapshotPlaces::delete);
   }
 
-  /** So many copies will arrive that have no file yet. */
+  /** Sets how many copies will arrive that have no file yet. */
   public void expect(int count) {
     lock.lock();
     wanted = count;
@@ -46,9 +46,9 @@ public final class BlankFiles {
   /**
    * Returns when the expected files are ready, used or discarded. One thread at a time.
    *
-   * @param buffers of each file that get their pages
+   * @param buffers how many buffers of each file get their pages
    * @param bytes of one snapshot
-   * @throws IllegalStateException there is no space; what is ready stays
+   * @throws IllegalStateException there is no space; the prepared files stay
    */
   public void prepare(int buffers, long bytes) {
     for (int buffer = 0; buffer < buffers; buffer++) {
@@ -75,7 +75,7 @@ public final class BlankFiles {
     return false;
   }
 
-  /** Gives a file for snapshots of about this size that path, and returns whether there was one. */
+  /** Moves a blank file for snapshots of about this size to the path, and returns whether there was such a file. */
   boolean moveTo(Path path, long bytes) {
     return locked(() -> {
       var fitting = files.stream().filter(file -> fits(file, bytes)).findFirst();

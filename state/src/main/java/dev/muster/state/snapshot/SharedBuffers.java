@@ -50,7 +50,7 @@ public final class SharedBuffers {
     return expect(header.bytes());
   }
 
-  /** Returns the size of a buffer for so many bytes, so that it can be allocated in advance. */
+  /** Returns the size of a buffer for a snapshot of this size, so that the buffer can be allocated in advance. */
   public long expect(long snapshotBytes) {
     bytes = snapshotBytes;
     file = rotation.existing(bytes).orElse(null);
@@ -91,7 +91,7 @@ public final class SharedBuffers {
   }
 
   /**
-   * Takes space and pages for so many buffers in all.
+   * Takes space and pages for this many buffers in all.
    *
    * @param directory for a new file
    * @throws IllegalStateException there is no space
@@ -127,7 +127,7 @@ public final class SharedBuffers {
   }
 
   /**
-   * Computes the checksums of what was written, and lets readers see it.
+   * Computes the checksums of the written tensors, and lets readers see the snapshot.
    *
    * @throws IllegalStateException no buffer is reserved for this step, or its file was deleted
    */

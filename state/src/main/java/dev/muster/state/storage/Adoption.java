@@ -70,8 +70,8 @@ public record Adoption(CheckpointStorage storage, CheckpointKey key, Consumer<St
     }
     var shards = new ArrayList<Manifest.Shard>();
     for (var shard : manifest.shards()) {
-      var own = digests.get(shards.size());
-      shards.add(key.sign(manifest.run(), step, manifest.generation(), shard, own));
+      var shardDigests = digests.get(shards.size());
+      shards.add(key.sign(manifest.run(), step, manifest.generation(), shard, shardDigests));
     }
     // Another node may have been faster, and its run may have replaced or deleted the step since.
     if (manifest(step).filter(manifest::equals).isPresent()) {

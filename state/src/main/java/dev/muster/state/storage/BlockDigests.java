@@ -31,7 +31,7 @@ final class BlockDigests {
     return block.tensor() != null && block.tensor().dtype() == ElementType.U8;
   }
 
-  /** Reads what {@link #encode} wrote for the same blocks. */
+  /** Reads the text that {@link #encode} wrote for the same blocks. */
   static BlockDigests decode(String text, List<Block> blocks) throws DamagedCheckpointException {
     byte[] bytes;
     try {
@@ -53,7 +53,7 @@ final class BlockDigests {
     return digests;
   }
 
-  /** Computes the digest of a block if it needs one, and compares it with the one that is known. */
+  /** Computes the digest of a block if it needs one, and compares it with the known digest. */
   void take(Block block, MemorySegment bytes) throws DamagedCheckpointException {
     if (!covers(block)) {
       return;

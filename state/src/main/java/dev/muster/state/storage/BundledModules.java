@@ -14,7 +14,7 @@ import java.util.Collections;
  * Loads the modules for object stores and for Kubernetes that come with the command, from the
  * folder {@code muster-storage} beside this module's jar.
  *
- * <p>They are not on the class path, so that a run which saves to a folder opens none of their
+ * <p>These modules are not on the class path, so that a run which saves to a folder opens none of their
  * jars. Their libraries take precedence over those of the class path, where a trainer may have
  * another version of the same SDK.
  */
@@ -36,7 +36,7 @@ final class BundledModules extends URLClassLoader {
     return loader;
   }
 
-  /** A trainer's class path may have its own copy of this module before that of the command. */
+  /** A trainer's class path may have its own copy of this module before the command's copy. */
   private static URL[] jars(ClassLoader parent) throws IOException {
     var self = BundledModules.class.getName().replace('.', '/') + ".class";
     for (var copy : Collections.list(parent.getResources(self))) {

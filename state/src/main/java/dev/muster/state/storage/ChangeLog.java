@@ -11,7 +11,7 @@ import java.util.HexFormat;
 import java.util.List;
 
 /**
- * What the user has changed about a run, as one small file for each change. The files are
+ * The user's changes to a run, as one small file for each change. The files are
  * encrypted, since a script's arguments may be secrets. Any thread, and any number of processes.
  *
  * @param ofRun the secret that all agents of the run have
@@ -23,7 +23,7 @@ public record ChangeLog(SmallFiles files, Secret ofRun) {
    * One change.
    *
    * @param atMs since 1970
-   * @param step the last one before the change
+   * @param step the last step before the change
    */
   public record Change(long atMs, long step, String text) {}
 

@@ -17,7 +17,7 @@ public record CheckpointCopy(
   /**
    * Copies the shards, and returns the manifest that {@link #commit} takes.
    *
-   * @param run that gets the checkpoint, and whose key this is
+   * @param run the run that gets the checkpoint, and owns the key
    * @throws DamagedCheckpointException the copied bytes are not those that the original describes
    */
   public Manifest copyShards(String run, CheckpointKey key) throws IOException {

@@ -13,7 +13,7 @@ import java.util.Optional;
 import javax.crypto.Mac;
 
 /**
- * Signs the shards of a run's checkpoints, so that no rank unpickles what the run has not written.
+ * Signs the shards of a run's checkpoints, so that no rank unpickles bytes that the run has not written.
  *
  * <p>A signature is an HMAC-SHA256 of the run's name, the step, the generation, the place and type
  * of each tensor, and the {@link BlockDigests}. The process that writes a shard signs it, because
@@ -69,8 +69,9 @@ public final class CheckpointKey {
     return new Verification(found.step(), findings);
   }
 
-  private boolean verifies(Manifest of, Manifest.Shard shard) {
-    var expected = sign(of.run(), of.step(), of.generation(), shard, shard.blockSha256());
+  private boolean verifies(Manifest manifest, Manifest.Shard shard) {
+    var expected =
+        sign(manifest.run(), manifest.step(), manifest.generation(), shard, shard.blockSha256());
     return MessageDigest.isEqual(
         expected.signature().getBytes(UTF_8), shard.signature().getBytes(UTF_8));
   }

@@ -4,7 +4,7 @@ import java.lang.foreign.MemorySegment;
 import java.util.zip.CRC32C;
 
 /**
- * CRC32C of blocks, and of a whole from those of its blocks, which may so be read in any order. The
+ * CRC32C of blocks, and of a whole file from the checksums of its blocks, which can therefore be read in any order. The
  * arithmetic is that of zlib's {@code crc32_combine}: polynomials modulo the generator, with the
  * lowest power in the highest bit. Pure.
  */

@@ -9,7 +9,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
 
-/** Writes and reads a file as a checkpoint's shard is, without the page cache. */
+/** Writes and reads a file like a checkpoint's shard, without the page cache. */
 public final class DirectIoProbe {
   private static final int BUFFERS = 64;
   private static final long LIMIT_NS = 10_000_000_000L;

@@ -12,13 +12,13 @@ import java.nio.file.attribute.BasicFileAttributes;
 
 /**
  * Gives a finished file its name in one step that fails if the name is taken. {@code O_EXCL} would
- * not do: a writer that is killed after it leaves the name taken and the file empty.
+ * not do: a writer that is killed after the create leaves the name taken and the file empty.
  */
 interface ExclusiveName {
   /** The file in a name that is a {@link #folder}. */
   String CONTENT = "content";
 
-  /** Returns whether the name was free. Takes over the temporary file, which is beside it. */
+  /** Returns whether the name was free. Takes over the temporary file, which is in the same folder. */
   boolean give(Path temporary, Path name) throws IOException;
 
   /** Atomic on NFS too. */

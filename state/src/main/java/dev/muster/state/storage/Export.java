@@ -48,7 +48,7 @@ public final class Export {
    * @param strides in elements of the stored vector; empty if the elements are in row-major order
    */
   public record Tensor(String name, String stored, List<Long> shape, List<Long> strides) {
-    /** One whose elements are in row-major order. */
+    /** A tensor whose elements are in row-major order. */
     public Tensor(String name, String stored, List<Long> shape) {
       this(name, stored, shape, List.of());
     }
@@ -126,7 +126,7 @@ public final class Export {
     }
   }
 
-  /** Such a tensor, as of {@code channels_last}, takes memory of its own size. */
+  /** A permuted tensor, such as one in {@code channels_last}, takes memory of its own size. */
   private void writePermuted(
       Tensor tensor, Manifest.Tensor source, SafetensorsWriter writer, MemorySegment staging)
       throws IOException {
@@ -159,7 +159,7 @@ public final class Export {
     return place;
   }
 
-  /** The usual loaders refuse a file that does not say the format of which library it has. */
+  /** The usual loaders refuse a file that does not name the library whose format it has. */
   private Map<String, String> metadata() {
     return Map.of(FORMAT, "pt", STEP, "" + checkpoint.manifest().step());
   }

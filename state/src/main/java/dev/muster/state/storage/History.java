@@ -1,11 +1,11 @@
 package dev.muster.state.storage;
 
 /**
- * The states that lead to those of one group: its own, and the earlier ones up to the step from
- * which it resumed. What earlier groups saved after that step belongs to another history, whether
- * it was rolled back or has failed to load. Pure.
+ * The lineage of one group's states: the group's own states, and the earlier states up to the step from
+ * which it resumed. States that earlier groups saved after that step belong to another history, whether
+ * they were rolled back or have failed to load. Pure.
  *
- * @param startStep after which the group began to train
+ * @param startStep the step after which the group began to train
  */
 public record History(long generation, long startStep) {
   /** For a location that is known to hold one history only. */

@@ -5,13 +5,13 @@ import java.util.stream.Stream;
 
 /**
  * Why retention spares a checkpoint. A mark is a file beside the shards, so the mark is copied, set
- * aside and deleted with them. The strongest comes last.
+ * aside and deleted with them. The strongest mark comes last.
  */
 public enum Mark {
   NONE(""),
   /** The run was changed after this checkpoint, and the user may want the former run back. */
   BEFORE_CHANGE("before-change."),
-  /** The user has asked for it. */
+  /** The user has asked to keep the checkpoint. */
   USER("keep.");
 
   private final String prefix;

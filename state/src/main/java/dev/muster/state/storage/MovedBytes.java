@@ -4,7 +4,7 @@ import java.util.concurrent.atomic.LongAdder;
 
 /**
  * How many bytes of state this process has read, written or copied. Hang detection excuses a rank
- * that waits for a state as long as this grows, so code that moves a state counts each piece when
+ * that waits for a state as long as this count grows, so code that moves a state counts each piece when
  * it has been moved, not the whole at the end. Any thread.
  */
 public final class MovedBytes {
@@ -12,7 +12,7 @@ public final class MovedBytes {
 
   private MovedBytes() {}
 
-  /** Counts a piece. It does not matter if two layers count the same one. */
+  /** Counts a piece. It does not matter if two layers count the same piece. */
   public static void add(long bytes) {
     TOTAL.add(bytes);
   }

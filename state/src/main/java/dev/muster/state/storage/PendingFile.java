@@ -7,7 +7,7 @@ import java.nio.channels.WritableByteChannel;
 import java.util.List;
 
 /**
- * A file being written, either front to back by one thread or in ranges; nobody sees it before it
+ * A file being written, either front to back by one thread or in ranges; no reader sees it before it
  * is finished.
  */
 public interface PendingFile extends WritableByteChannel {
@@ -48,7 +48,7 @@ public interface PendingFile extends WritableByteChannel {
    */
   void finish() throws IOException;
 
-  /** Removes what was written, unless it was finished. */
+  /** Removes the written bytes, unless the file was finished. */
   @Override
   void close() throws IOException;
 }

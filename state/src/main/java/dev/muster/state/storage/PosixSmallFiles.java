@@ -26,7 +26,7 @@ import java.util.stream.StreamSupport;
 
 /**
  * Small files in a folder that all hosts see, readable only by their owner. A file is written under
- * a temporary name first, and gets its own in one step.
+ * a temporary name first, and gets its final name in one step.
  */
 final class PosixSmallFiles implements SmallFiles {
   private static final long FIRST_PAUSE_MS = 20;
@@ -70,7 +70,7 @@ final class PosixSmallFiles implements SmallFiles {
     ExclusiveName other =
         switch (mount.kind()) {
           case GCSFUSE -> ExclusiveName::symbolicLink;
-          // Most check names only on their own host, which no probe from one host can show.
+          // Most FUSE servers check names only on their own host, which no local probe can show.
           case OTHER_FUSE -> throw cannotFence("a FUSE mount without hard links: " + noLinks.get());
           case NFS, SMB, COHERENT -> ExclusiveName::folder;
         };
@@ -81,7 +81,7 @@ final class PosixSmallFiles implements SmallFiles {
     naming = other;
   }
 
-  /** Gives one name twice, in a folder that exists already. Empty if only the first succeeds. */
+  /** Gives one name twice, in a folder that exists already. Empty if only the first attempt succeeds. */
   private Optional<String> objection(ExclusiveName way) throws IOException {
     var probe = Mount.existing(root).resolve(".probe-" + UUID.randomUUID());
     try {

@@ -16,7 +16,7 @@ import java.util.concurrent.Future;
 
 /**
  * Takes a file's bytes front to back and writes them in ranges, which a disk takes without the page
- * cache. One range is written while the next is filled, and the last byte waits for all. One
+ * cache. One range is written while the next is filled, and the last byte waits for all writes. One
  * thread.
  */
 final class RangeCollector implements WritableByteChannel {
@@ -25,12 +25,12 @@ final class RangeCollector implements WritableByteChannel {
   private final Arena arena;
   private final ExecutorService writer = Executors.newSingleThreadExecutor();
   private MemorySegment range;
-  private MemorySegment former; // which the writer may be writing
+  private MemorySegment former; // the previous range, which the writer may be writing
   private Future<?> writing = CompletableFuture.completedFuture(null);
   private long offset; // of the range
   private long filled;
 
-  /** The file stays the caller's, who finishes it. */
+  /** The caller still owns the file, and finishes it. */
   RangeCollector(PendingFile out, long sizeBytes) throws IOException {
     this.out = out;
     this.sizeBytes = sizeBytes;

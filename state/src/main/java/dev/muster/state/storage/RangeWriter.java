@@ -29,7 +29,7 @@ record RangeWriter(FileChannel cached, DirectChannel direct) {
       at += slice.byteSize();
     }
     // The disk then works while other ranges are copied, dirty pages do not fill the memory, and
-    // no last fsync stands still for minutes.
+    // no last fsync blocks for minutes.
     cached.force(false);
   }
 

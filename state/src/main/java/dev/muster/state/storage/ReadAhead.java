@@ -4,7 +4,7 @@ import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 
 /**
- * Reads what lies behind a small piece with it, as much as costs no more: a state of thousands of
+ * Extends a small read by as many following bytes as cost no extra time. A state of thousands of
  * small tensors, asked for one after the other, takes a few reads. One thread.
  */
 final class ReadAhead implements StoredFile {

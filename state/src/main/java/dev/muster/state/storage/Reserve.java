@@ -6,7 +6,7 @@ import java.util.List;
  * How a script gets room for its own saves; pure. Muster does not know where a script saves, so it
  * assumes the file system of the checkpoints. The newest checkpoint never makes room.
  *
- * @param bytes that are to stay free
+ * @param bytes the bytes that are to stay free
  * @param skips whether a checkpoint is skipped rather than written into the reserve
  */
 public record Reserve(long bytes, boolean skips, Retention retention) {
@@ -14,24 +14,24 @@ public record Reserve(long bytes, boolean skips, Retention retention) {
   public static final long NO_STEP = -1;
 
   /**
-   * What is done.
+   * The actions that make room.
    *
    * @param unfinished the steps without a checkpoint that are removed
-   * @param missingBytes that the {@link Retention} is asked for after that
+   * @param missingBytes the bytes that the {@link Retention} is asked for after that
    * @param writes whether the new checkpoint is written
    */
   public record Decision(List<Long> unfinished, long missingBytes, boolean writes) {}
 
   /**
-   * Decides before a write, or between two.
+   * Decides before a write, or between two writes.
    *
    * @param history the steps of one {@link History}, sorted
    * @param newestValid {@link Retention#NONE_VALID}: none
-   * @param step that is being written, or {@link #NO_STEP}
-   * @param freeBytes that would be left after that write; negative if it does not fit
+   * @param step the step that is being written, or {@link #NO_STEP}
+   * @param freeBytes the bytes that would be left after that write; negative if the write does not fit
    */
   public Decision decide(List<Catalog.Entry> history, long newestValid, long step, long freeBytes) {
-    // A later unfinished step may be on its way from another node.
+    // A later unfinished step may be one that another node is writing.
     var unfinished =
         history.stream()
             .filter(entry -> freeBytes < bytes && !entry.complete() && entry.step() != step)

@@ -15,7 +15,7 @@ import java.util.TreeMap;
 import java.util.regex.Pattern;
 
 /**
- * A checkpoint that consists of the files of a framework's own save. Each is a tensor of bytes
+ * A checkpoint that consists of the files of a framework's own save. Each file is a tensor of bytes
  * named {@code muster.file.RANK/PATH}, and each rank adds a note, {@code muster.files.RANK.json}.
  */
 public final class SavedFiles {
@@ -31,7 +31,7 @@ public final class SavedFiles {
   private final Map<String, Source> byPath = new TreeMap<>();
 
   /**
-   * Lists the files. Of two with one path, that of the lower rank counts.
+   * Lists the files. If two files have one path, the lower rank's file counts.
    *
    * @throws DamagedCheckpointException a path would lead out of its folder
    */

@@ -18,7 +18,7 @@ import java.util.stream.IntStream;
  * @param sizeBytes of all its files
  */
 public record SetAside(long step, String series, long modifiedMs, long sizeBytes, Mark mark) {
-  /** Returns those among the files of a step. */
+  /** Returns the set-aside checkpoints among the files of a step. */
   public static List<SetAside> among(long step, List<Stored> files) {
     return files.stream()
         .flatMap(file ->

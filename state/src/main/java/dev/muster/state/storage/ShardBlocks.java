@@ -9,7 +9,7 @@ import java.util.List;
 /**
  * The blocks of a shard file that have a checksum of their own: the header, then each tensor in
  * blocks of {@link #BYTES} from its first byte. No block spans two tensors, so a rank that needs a
- * scalar from another rank's file reads and verifies just that. Part of the format; pure.
+ * scalar from another rank's file reads and verifies just that scalar. Part of the format; pure.
  */
 final class ShardBlocks {
   static final int BYTES = 1 << 20;
@@ -49,7 +49,7 @@ final class ShardBlocks {
     return blocks;
   }
 
-  /** Returns the checksum of the file from those of all its blocks. */
+  /** Returns the checksum of the file from the checksums of all its blocks. */
   static long fileChecksum(List<Block> blocks, int[] checksums) {
     int crc = 0;
     for (var block : blocks) {
@@ -65,7 +65,7 @@ final class ShardBlocks {
     return Base64.getEncoder().encodeToString(bytes.array());
   }
 
-  /** Returns the checksums of so many blocks. */
+  /** Decodes the checksums of the given number of blocks. */
   static int[] decode(String text, int blocks) throws DamagedCheckpointException {
     byte[] bytes;
     try {

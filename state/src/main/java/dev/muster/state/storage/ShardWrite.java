@@ -98,7 +98,7 @@ final class ShardWrite {
             .asSlice(block.offsetInTensor(), block.bytes());
   }
 
-  /** Waiting behind other shards keeps the memory, but a storage that hangs must not. */
+  /** Keeps the snapshot's memory while this write waits for other shards, but not while the storage hangs. */
   private void renewIfMoving() {
     long moved = MovedBytes.total();
     if (moved != seenBytes) {

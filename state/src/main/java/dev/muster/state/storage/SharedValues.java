@@ -5,7 +5,7 @@ import java.util.concurrent.ConcurrentHashMap;
 
 /**
  * Keeps each name, shape and box of one manifest in memory once. All shards repeat the names and
- * shapes, and all layers the boxes, so an entry then takes a tenth of the memory. Any thread.
+ * shapes, and all layers repeat the boxes, so an entry then takes a tenth of the memory. Any thread.
  */
 final class SharedValues {
   private final Map<Object, Object> values = new ConcurrentHashMap<>();
@@ -13,15 +13,15 @@ final class SharedValues {
   /** Returns an equal entry. */
   Manifest.Tensor of(Manifest.Tensor tensor) {
     return new Manifest.Tensor(
-        one(tensor.name()),
+        shared(tensor.name()),
         tensor.dtype(),
-        one(tensor.shape()),
-        one(tensor.box()),
+        shared(tensor.shape()),
+        shared(tensor.box()),
         tensor.offset());
   }
 
   @SuppressWarnings("unchecked") // A value is its own key.
-  private <T> T one(T value) {
+  private <T> T shared(T value) {
     return (T) values.computeIfAbsent(value, first -> first);
   }
 }

@@ -20,7 +20,7 @@ public interface Sink {
    */
   void take(Consumer<Writer> block);
 
-  /** Returns whether only the calling thread may write to it. */
+  /** Returns whether only the calling thread may write to this sink. */
   boolean isConfined();
 
   /** Returns the sink of a smaller box, whose memory begins at this offset. */
@@ -47,7 +47,7 @@ public interface Sink {
     }
   }
 
-  /** The part of another sink behind an offset. */
+  /** The part of another sink from an offset on. */
   record Shifted(Sink whole, long offset) implements Sink {
     @Override
     public void take(Consumer<Writer> block) {

@@ -14,7 +14,7 @@ public interface SmallFiles {
   /** The name of the hidden folder. */
   String FOLDER = ".muster";
 
-  /** What a user has on every host to access an object store. */
+  /** The key with which a user accesses an object store on every host. */
   record Credential(String id, String secret) {
     @Override
     public String toString() {
@@ -31,12 +31,12 @@ public interface SmallFiles {
    * Checks that the storage refuses to create a file twice, and leaves nothing behind. The first
    * {@link #create} does this too. An implementation whose storage always refuses needs no check.
    *
-   * @throws IOException it does not, and the message names a way that works; or it is unusable
+   * @throws IOException the storage does not refuse, and the message names an alternative; or the storage is unusable
    */
   default void requireFencing() throws IOException {}
 
   /**
-   * Writes a file unless it exists. Of several processes that try at once, one succeeds. Such a
+   * Writes a file unless it exists. If several processes try at once, one succeeds. Such a
    * file may be deleted, but not replaced.
    *
    * @return whether this call wrote it

@@ -8,21 +8,21 @@ import java.util.Set;
 import java.util.stream.Stream;
 
 /**
- * Room for a checkpoint: a storage that is full gives up what unfinished checkpoints left, then
- * what the {@link Retention} can spare, one after the other. One writer, one use.
+ * Makes room for a checkpoint on a full storage. It deletes unfinished checkpoints, then
+ * the checkpoints that the {@link Retention} can spare, one at a time. One writer, one use.
  *
- * <p>A disk is not filled to its last byte: the journal of the run may lie there, without which no
- * master lives.
+ * <p>A disk is not filled to its last byte: the run's journal may be stored there, and no
+ * master runs without its journal.
  */
 public final class SpaceReclaimer {
   private static final long SPARED_BYTES = 8L << 20;
 
-  /** What the systems call no space, no inode (both ENOSPC) and a used-up quota (EDQUOT). */
+  /** The words in the error messages for no space, no inode (both ENOSPC) and a used-up quota (EDQUOT). */
   private static final List<String> FULL = List.of("no space left", "quota");
 
-  /** Writes something; called again once there is more room. */
+  /** A write, which is called again once there is more room. */
   public interface Write<T> {
-    /** From the beginning. */
+    /** Writes from the beginning. */
     T run() throws IOException;
   }
 
@@ -33,9 +33,9 @@ public final class SpaceReclaimer {
   private final Set<Long> removed = new HashSet<>(); // foreign files may keep their folders
 
   /**
-   * For one step.
+   * Creates a reclaimer for one step.
    *
-   * @param step that is being written
+   * @param step the step that is being written
    * @param history of that step
    */
   public SpaceReclaimer(
@@ -47,10 +47,10 @@ public final class SpaceReclaimer {
   }
 
   /**
-   * Makes room for {@code bytes} and writes; makes more as long as the storage says that it is
+   * Makes room for {@code bytes} and writes; makes more room as long as the storage says that it is
    * full.
    *
-   * @throws IOException that of the write, or there is no room for it
+   * @throws IOException the write has failed, or there is no room for it
    */
   public <T> T write(long bytes, Write<T> write) throws IOException {
     boolean more = true;
@@ -74,7 +74,7 @@ public final class SpaceReclaimer {
     return write(write);
   }
 
-  /** Writes something small: makes room only when the storage says that it is full. */
+  /** Writes a small file: makes room only when the storage says that it is full. */
   public <T> T write(Write<T> write) throws IOException {
     while (true) {
       try {
@@ -93,7 +93,7 @@ public final class SpaceReclaimer {
         .anyMatch(message -> FULL.stream().anyMatch(message::contains));
   }
 
-  /** Removes something; false when nothing may go. */
+  /** Deletes one unfinished or dispensable checkpoint; false if none may be deleted. */
   private boolean free() throws IOException {
     var catalog = new Catalog(storage);
     for (var entry : catalog.list()) {

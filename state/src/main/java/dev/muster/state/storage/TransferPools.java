@@ -4,13 +4,13 @@ import dev.muster.state.transfer.TransferPool;
 import java.lang.foreign.MemorySegment;
 import java.util.stream.Stream;
 
-/** The pools of this process for its own devices. An object store has one for its connections. */
+/** The pools of this process for its own devices. An object store has a separate pool for its connections. */
 public final class TransferPools {
   /** One thread moves this much in a fraction of a second. */
   private static final long LARGE_BYTES = 256L << 20;
 
   private static final int THREADS = 16;
-  private static final Thread ANOTHER = Thread.ofPlatform().unstarted(() -> {});
+  private static final Thread OTHER_THREAD = Thread.ofPlatform().unstarted(() -> {});
 
   /** For a file system, whose threads mostly wait for a disk or a server. */
   public static final TransferPool FILES =
@@ -29,6 +29,6 @@ public final class TransferPools {
   }
 
   static boolean isConfined(MemorySegment memory) {
-    return !memory.isAccessibleBy(ANOTHER);
+    return !memory.isAccessibleBy(OTHER_THREAD);
   }
 }

@@ -12,11 +12,11 @@ import java.util.stream.Collectors;
  * way, in many ranges at once. Any thread.
  */
 public record VerifiedReader(CheckpointStorage storage, Manifest manifest) {
-  /** Larger ranges leave connections idle at the end, and lose more when one breaks. */
+  /** Larger ranges leave connections idle at the end, and lose more when a connection breaks. */
   private static final long RANGE_BYTES_MAX = 32 << 20;
 
   /**
-   * A box that gets what it has in common with a stored tensor.
+   * A box that gets its overlap with a stored tensor.
    *
    * @param file the shard file that holds the tensor
    * @param sink of exactly the box; elements outside the overlap stay unchanged
@@ -58,7 +58,7 @@ public record VerifiedReader(CheckpointStorage storage, Manifest manifest) {
   }
 
   /**
-   * Reads what a signature covers, and returns what is wrong with it.
+   * Reads the blocks that a signature covers, and returns the findings about them.
    *
    * @param digests gets the {@link BlockDigests} of each shard in turn, if nothing is wrong
    */

@@ -1,7 +1,7 @@
 package dev.muster.state.storage;
 
 /**
- * Of what tensor an array is a part, as text for the metadata of a file: {@code 1000,512@500,0} is
+ * The place of a part within its whole tensor, as text for the metadata of a file: {@code 1000,512@500,0} is
  * a part of 1,000 x 512 elements that begins at row 500.
  *
  * @param shape of the whole tensor
@@ -10,16 +10,16 @@ package dev.muster.state.storage;
 record WholeShape(long[] shape, long[] offset) {
   private static final int DIGITS_MAX = 18;
 
-  /** Of a tensor that the file has in full. */
+  /** Returns the shape of a tensor that the file has in full. */
   static WholeShape whole(TensorSpec tensor) {
     return new WholeShape(tensor.lengths(), new long[tensor.shape().size()]);
   }
 
   /**
-   * Without a regular expression, since a rank waits while its agent reads one for each tensor.
+   * Parses the text without a regular expression, since a rank waits while its agent parses one text for each tensor.
    *
    * @param part as the file has it
-   * @throws DamagedCheckpointException it is no such text, or the part lies outside
+   * @throws DamagedCheckpointException the text is malformed, or the part is outside the tensor
    */
   static WholeShape parse(TensorSpec part, String text) throws DamagedCheckpointException {
     int at = text.indexOf('@');
@@ -39,7 +39,7 @@ record WholeShape(long[] shape, long[] offset) {
             + text);
   }
 
-  /** Whether the range has exactly so many numbers, with commas between them. */
+  /** Whether the range has exactly as many numbers as the array, with commas between them. */
   private static boolean read(String text, int from, int to, long[] numbers) {
     int index = 0;
     int digits = 0;

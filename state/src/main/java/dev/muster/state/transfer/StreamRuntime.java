@@ -8,7 +8,7 @@ import org.apache.pekko.actor.typed.ActorSystem;
 import org.slf4j.LoggerFactory;
 
 /**
- * The actor system on which the transfers of this process run. It is not the agent's own, which
+ * The actor system on which the transfers of this process run. It is not the agent's actor system, which
  * leaves out streams in order to start quickly, and which a worker does not have.
  */
 final class StreamRuntime {
@@ -16,7 +16,7 @@ final class StreamRuntime {
 
   private StreamRuntime() {}
 
-  /** Starts it in the background, once. */
+  /** Starts the system in the background, once. */
   static synchronized CompletableFuture<ActorSystem<Void>> start() {
     if (system == null) {
       var thread = Thread.ofPlatform().daemon().name("transfer-start");

@@ -7,7 +7,7 @@ public interface Transfer {
   /**
    * Moves the block from its beginning.
    *
-   * @throws TransientException it is run again after a pause
+   * @throws TransientException the transfer is run again after a pause
    */
   void run() throws IOException;
 }

@@ -29,7 +29,7 @@ public final class TransferPool {
   /**
    * Starts no thread yet.
    *
-   * @param requestBytes what one more transfer costs, in bytes that move in the same time
+   * @param requestBytes the overhead of one more transfer, in bytes that move in the same time
    * @param largeBytes from this size on, parallel transfers are worth starting the streams
    */
   public TransferPool(String name, int parallelism, long requestBytes, long largeBytes) {
@@ -57,7 +57,7 @@ public final class TransferPool {
     return parallelism;
   }
 
-  /** Returns what one more transfer costs, in bytes that move in the same time. */
+  /** Returns the overhead of one more transfer, in bytes that move in the same time. */
   public long requestBytes() {
     return requestBytes;
   }
@@ -70,8 +70,8 @@ public final class TransferPool {
   }
 
   /**
-   * Runs all transfers, or as many as began before the first failure. None is running any more when
-   * this returns or throws, so the caller may then free their memory.
+   * Runs all transfers, or as many as began before the first failure. No transfer is running any more when
+   * this method returns or throws, so the caller may then free their memory.
    *
    * @param bytes the total size of all transfers
    * @param meanwhile called often on the caller's thread; ends the transfers if it throws
@@ -79,12 +79,12 @@ public final class TransferPool {
    */
   public void run(List<? extends Transfer> transfers, long bytes, Runnable meanwhile)
       throws IOException {
-    var rest = new ArrayDeque<Transfer>(transfers);
-    expect(bytes + rest.size() * requestBytes);
+    var remaining = new ArrayDeque<Transfer>(transfers);
+    expect(bytes + remaining.size() * requestBytes);
     try {
-      while (rest.size() == 1 || !rest.isEmpty() && !streamsAreReady()) {
-        rest.getFirst().run();
-        rest.removeFirst();
+      while (remaining.size() == 1 || !remaining.isEmpty() && !streamsAreReady()) {
+        remaining.getFirst().run();
+        remaining.removeFirst();
         meanwhile.run();
       }
     } catch (TransientException e) {
@@ -92,8 +92,8 @@ public final class TransferPool {
         throw e;
       }
     }
-    if (!rest.isEmpty()) {
-      new TransferStream(threads, parallelism).run(rest, meanwhile);
+    if (!remaining.isEmpty()) {
+      new TransferStream(threads, parallelism).run(remaining, meanwhile);
     }
   }
 

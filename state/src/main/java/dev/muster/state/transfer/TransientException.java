@@ -6,7 +6,7 @@ import java.io.IOException;
 public final class TransientException extends IOException {
   private static final long serialVersionUID = 1;
 
-  /** Creates it; the cause may be null. */
+  /** Creates the exception; the cause may be null. */
   public TransientException(String message, Throwable cause) {
     super(message, cause);
   }

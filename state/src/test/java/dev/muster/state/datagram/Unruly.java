@@ -14,8 +14,8 @@ import org.agrona.concurrent.UnsafeBuffer;
 import org.agrona.concurrent.status.AtomicCounter;
 
 /**
- * A network that loses, doubles and swaps datagrams before the kernel joins them; one of a hundred
- * each.
+ * A network that loses, doubles and swaps datagrams before the kernel joins them; each happens to one
+ * datagram in a hundred.
  */
 public final class Unruly {
   public final AtomicLong lost = new AtomicLong();
@@ -24,12 +24,12 @@ public final class Unruly {
   public final AtomicLong joined = new AtomicLong();
   private final SplittableRandom random;
 
-  /** The same seed does the same. */
+  /** The same seed gives the same faults. */
   public Unruly(long seed) {
     random = new SplittableRandom(seed);
   }
 
-  /** Everything this driver receives comes that way. */
+  /** Passes every datagram that this driver receives through this network. */
   public MediaDriver.Context between(MediaDriver.Context context) {
     return context.receiveChannelEndpointSupplier(Receiver::new);
   }
@@ -55,7 +55,7 @@ public final class Unruly {
         joined.addAndGet(datagrams.size() > 1 ? 1 : 0);
         disturb(datagrams);
         for (var each : datagrams) {
-          if (buffer.remaining() >= each.remaining()) { // doubled ones may be too many
+          if (buffer.remaining() >= each.remaining()) { // the duplicates may not fit
             buffer.put(each.duplicate());
           }
         }

@@ -23,7 +23,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A state of thousands of small tensors costs what its bytes cost, also far away. */
+/** A state of thousands of small tensors costs no more than its bytes, also on a remote storage. */
 class ManyTensorsTest {
   private static final int TENSORS = 5000;
 
@@ -43,7 +43,7 @@ class ManyTensorsTest {
     return tensors;
   }
 
-  /** The same, where each read is a request. */
+  /** Returns the same storage, with a request for each read. */
   private CheckpointStorage farAway(CheckpointStorage storage) {
     return (CheckpointStorage)
         Proxy.newProxyInstance(

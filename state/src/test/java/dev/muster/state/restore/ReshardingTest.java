@@ -41,7 +41,7 @@ class ReshardingTest {
    * How a tensor is cut.
    *
    * @param stage its stage in a pipeline with one stage per layer
-   * @param dimension that is cut; -1: every rank of the stage has all of it
+   * @param dimension the dimension that is cut; -1: every rank of the stage has all of it
    * @param along the axis that cuts it
    */
   private record Weight(Tensor tensor, int stage, int dimension, String along) {
@@ -78,7 +78,7 @@ class ReshardingTest {
     return new Box(sides);
   }
 
-  /** What a rank holds; others hold the layers of other stages. */
+  /** Returns a rank's tensors; other ranks hold the layers of other stages. */
   private static List<NamedTensor> held(
       List<Weight> model,
       Topology layout,

@@ -13,12 +13,12 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.IntStream;
 
-/** Saves what ranks hold, and opens it as a new group would. */
+/** Saves the ranks' state, and opens it as a new group would. */
 record Sources(Path folder) {
   /**
    * Returns a source with the ranks' state at step 9, generation 2.
    *
-   * @param what names it among those of a test
+   * @param what names the source among the sources of a test
    */
   StateSource of(List<List<NamedTensor>> ranks, boolean inMemory, String what) throws IOException {
     return inMemory ? memory(ranks, what) : stored(ranks, what);

@@ -46,7 +46,7 @@ class CheckpointKeyTest {
     return new NamedTensor(NAME, DType.UINT8, new long[] {SIZE}, new long[][] {{from, to}}, memory);
   }
 
-  /** Two ranks write half of it each. */
+  /** Two ranks write half of the pickle each. */
   private void write(long step, CheckpointKey signer) throws IOException {
     var writer = new CheckpointWriter(storage, "run", signer);
     for (int rank = 0; rank < 2; rank++) {

@@ -8,7 +8,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Checkpoints of 100 bytes, and as many that are to stay free. Step 40 is being written. */
+/** Checkpoints of 100 bytes, and a reserve of the same size. Step 40 is being written. */
 class ReserveTest {
   private static final List<Catalog.Entry> ENTRIES =
       List.of(

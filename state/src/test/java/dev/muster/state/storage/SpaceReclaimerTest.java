@@ -11,7 +11,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What a full storage gives up for a new checkpoint. */
+/** Which steps a full storage deletes for a new checkpoint. */
 class SpaceReclaimerTest {
   @TempDir Path directory;
 

@@ -61,7 +61,7 @@ class WholeShapeTest {
     return text.toString();
   }
 
-  /** None if the text is no place of the part. */
+  /** Returns no numbers if the text is no valid place for the part. */
   private static long[] numbers(String text) {
     if (!text.matches("\\d{1,18},\\d{1,18}@\\d{1,18},\\d{1,18}")) {
       return new long[0];
