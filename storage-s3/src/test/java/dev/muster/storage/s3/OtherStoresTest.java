@@ -30,7 +30,7 @@ import software.amazon.awssdk.services.s3.model.ListMultipartUploadsResponse;
 import software.amazon.awssdk.services.s3.model.UploadPartRequest;
 import software.amazon.awssdk.services.s3.model.UploadPartResponse;
 
-/** What stores do that are not Amazon's, played before one that does as Amazon's. */
+/** The quirks of other vendors' stores, simulated in front of a store that behaves like Amazon's. */
 @Tag("slow")
 class OtherStoresTest {
   private static final String SHARD = "shard-0.g1.safetensors";
@@ -46,14 +46,14 @@ class OtherStoresTest {
     }
   }
 
-  /** A store with a habit. */
-  private S3Storage storage(InvocationHandler habit) {
+  /** A store with a quirk. */
+  private S3Storage storage(InvocationHandler quirk) {
     var types = new Class<?>[] {S3Client.class};
-    var client = (S3Client) Proxy.newProxyInstance(getClass().getClassLoader(), types, habit);
+    var client = (S3Client) Proxy.newProxyInstance(getClass().getClassLoader(), types, quirk);
     return new S3Storage(place, client);
   }
 
-  /** By a request itself: the SDK's other forms of a method end there. */
+  /** Returns the call's request of this type, or null. The SDK's other overloads end in such a call. */
   private static <T> T asked(Class<T> type, Object[] arguments) {
     boolean is = arguments != null && type.isInstance(arguments[0]);
     return is ? type.cast(arguments[0]) : null;
@@ -75,7 +75,7 @@ class OtherStoresTest {
         .build();
   }
 
-  /** Calls of a request go to the store, all others to the proxy again. */
+  /** Calls with a request object go to the store, and all other calls to the proxy again. */
   private static Object real(Object proxy, Method method, Object[] arguments) throws Throwable {
     boolean paginates = method.getName().endsWith("Paginator");
     boolean built = arguments != null && arguments[0] instanceof Consumer;
