@@ -28,19 +28,19 @@ import org.bytedeco.javacpp.PointerScope;
 import org.bytedeco.pytorch.Tensor;
 
 /**
- * The part of a byte-level GPT that one rank holds. It computes together with the others that hold
- * the rest: with those of its stage each matrix product, with its neighbours the way through all
- * layers. One thread.
+ * The part of a byte-level GPT that one rank holds. The rank computes each matmul together with
+ * the other ranks of its stage, and the pass through all layers together with the neighbouring
+ * stages. One thread.
  */
 public final class GptStage implements AutoCloseable {
-  /** All that a device has. */
+  /** Stands for all of a device's memory. */
   public static final long ALL = Long.MAX_VALUE;
 
   private final GptConfig config;
-  private final RankCoordinates seat;
+  private final RankCoordinates coordinates;
   private final Weights weights;
   private final int microBatches;
-  private final int time; // bytes of each window whose vectors go from stage to stage
+  private final int time; // tokens of each sequence whose activations go from stage to stage
   private final ComputeDevice processor;
   private final Operands operands;
   private final Layers layers;
@@ -49,61 +49,65 @@ public final class GptStage implements AutoCloseable {
   private final Batch[] batches;
   private final boolean[] counts; // whether a micro-batch has samples
   private final ChunkPass[][] visits; // by chunk and micro-batch
-  private final Deque<MemorySegment> rooms = new ArrayDeque<>(); // free ones, for what others give
+  private final Deque<MemorySegment> freeBuffers = new ArrayDeque<>(); // for receiving tensors
   private final Map<Integer, Order> orders = new HashMap<>(); // by number of micro-batches
   private MemorySegment twin = MemorySegment.NULL;
   private ParallelGroups groups;
 
   /**
-   * What is done for a number of micro-batches.
+   * The schedule for a number of micro-batches.
    *
    * @param uses the uses of blocks, in execution order
    */
   private record Order(List<Task> tasks, List<Use> uses) {}
 
   /**
-   * Likewise.
+   * Creates a stage on the configured device.
    *
-   * @param deviceBytes that parameters and gradients may take, see {@link #room}; {@link #ALL}: as
-   *     they like. On a CPU they are copied within the host's memory, as to a device
+   * @param deviceBytes the bytes that parameters and gradients may take, see {@link #room}; {@link #ALL}: no
+   *     limit. On a CPU they are copied within the host's memory, as to a device
    */
   public GptStage(
-      GptConfig config, RankCoordinates seat, Weights weights, int microBatches, long deviceBytes) {
-    this(config, seat, weights, microBatches, deviceBytes, processor(config));
+      GptConfig config,
+      RankCoordinates coordinates,
+      Weights weights,
+      int microBatches,
+      long deviceBytes) {
+    this(config, coordinates, weights, microBatches, deviceBytes, processor(config));
   }
 
   GptStage(
       GptConfig config,
-      RankCoordinates seat,
+      RankCoordinates coordinates,
       Weights weights,
       int microBatches,
       long deviceBytes,
       ComputeDevice processor) {
     this.config = config;
-    this.seat = seat;
+    this.coordinates = coordinates;
     this.weights = weights;
     this.microBatches = microBatches;
-    final int computed = config.context() / seat.window().of();
-    this.time = computed / seat.sequence().of();
+    final int computed = config.context() / coordinates.window().of();
+    this.time = computed / coordinates.sequence().of();
     this.processor = processor;
     this.operands =
         processor.host() && deviceBytes == ALL
             ? new HostOperands(weights)
             : new DeviceOperands(weights, processor, deviceBytes);
     this.layers = new Layers(operands.leaves(), config, processor);
-    this.sequence = new SequenceParallelism(seat.sequence(), processor);
+    this.sequence = new SequenceParallelism(coordinates.sequence(), processor);
     this.batches = new Batch[microBatches];
-    Arrays.setAll(batches, _ -> new Batch(arena, seat.window().own() * computed, computed));
+    Arrays.setAll(batches, _ -> new Batch(arena, coordinates.window().own() * computed, computed));
     this.counts = new boolean[microBatches];
-    this.visits = new ChunkPass[seat.chunks()][microBatches];
+    this.visits = new ChunkPass[coordinates.chunks()][microBatches];
     for (var chunk : visits) {
       Arrays.setAll(chunk, _ -> new ChunkPass());
     }
   }
 
-  /** What a rank with this seat holds. */
-  public static ModelShardLayout part(GptConfig config, RankCoordinates seat) {
-    return GptShard.of(config, seat);
+  /** Returns the shard that a rank with these coordinates holds. */
+  public static ModelShardLayout part(GptConfig config, RankCoordinates coordinates) {
+    return GptShard.of(config, coordinates);
   }
 
   private static ComputeDevice processor(GptConfig config) {
@@ -111,33 +115,33 @@ public final class GptStage implements AutoCloseable {
     return ComputeDevice.of(config.device());
   }
 
-  /** What parameters and gradients of a rank with this seat need of a device. */
-  public static DeviceMemoryNeed room(GptConfig config, RankCoordinates seat) {
-    return DeviceOperands.room(part(config, seat).layout().slots());
+  /** Returns the device memory for the parameters and gradients of a rank with these coordinates. */
+  public static DeviceMemoryNeed room(GptConfig config, RankCoordinates coordinates) {
+    return DeviceOperands.room(part(config, coordinates).layout().slots());
   }
 
-  /** Between the host's memory and the device's, so far. */
+  /** Returns the bytes moved between the host's memory and the device so far. */
   public TransferredBytes moved() {
     return operands.moved();
   }
 
-  /** A new group. */
+  /** Takes the communicators of a new group. */
   public void joined(ParallelGroups ranks) {
     groups = ranks;
     operands.joined();
   }
 
   /**
-   * Forward and backward, together with all ranks of the copy, which give the same samples.
+   * Runs the forward and backward passes, together with all ranks of the replica, which pass the same samples.
    *
-   * @param most samples that any copy has: all make as many passes, if need be without samples
-   * @param scale factor of each window's mean loss
-   * @return on the last stage the sum over the samples of scale × mean nats per byte, else 0
+   * @param most the most samples that any replica has: all replicas make as many passes, if need be without samples
+   * @param scale factor of each sequence's mean loss
+   * @return on the last stage the sum over the samples of scale × mean nats per token, otherwise 0
    */
   public double gradients(Windows windows, long[] samples, int most, double scale) {
     int parts = Math.min(microBatches, most);
-    if (seat.chunks() > 1) {
-      parts = Math.ceilDiv(parts, seat.stages()) * seat.stages();
+    if (coordinates.chunks() > 1) {
+      parts = Math.ceilDiv(parts, coordinates.stages()) * coordinates.stages();
     }
     for (int part = 0; part < parts; part++) {
       load(part, windows, samples, Slices.of(samples.length, part, parts));
@@ -157,8 +161,8 @@ public final class GptStage implements AutoCloseable {
   }
 
   private Order order(int parts) {
-    var pipeline = new Pipeline(seat.stages(), seat.chunks(), parts);
-    var tasks = Schedule.ONE_FORWARD_ONE_BACKWARD.tasks(pipeline).get(seat.stage());
+    var pipeline = new Pipeline(coordinates.stages(), coordinates.chunks(), parts);
+    var tasks = Schedule.ONE_FORWARD_ONE_BACKWARD.tasks(pipeline).get(coordinates.stage());
     return new Order(tasks, tasks.stream().flatMap(this::uses).toList());
   }
 
@@ -171,11 +175,11 @@ public final class GptStage implements AutoCloseable {
   }
 
   private List<Use> uses(int chunk, boolean back) {
-    int[] blocks = GptShard.blocks(config, seat, chunk);
+    int[] blocks = GptShard.blocks(config, coordinates, chunk);
     return IntStream.range(blocks[0], blocks[1]).mapToObj(block -> new Use(block, back)).toList();
   }
 
-  /** Returns what it adds to the loss. */
+  /** Runs a task, and returns its contribution to the loss. */
   private double done(Task task, double scale) {
     int batch = task.microBatch();
     var visit = visits[task.chunk()][batch];
@@ -204,7 +208,7 @@ public final class GptStage implements AutoCloseable {
     return 0;
   }
 
-  /** A share without samples takes some that do not count. */
+  /** A share without samples takes a dummy sample that does not count. */
   private void load(int batch, Windows windows, long[] samples, Slices share) {
     counts[batch] = share.count() > 0;
     batches[batch].load(
@@ -215,31 +219,31 @@ public final class GptStage implements AutoCloseable {
   }
 
   /**
-   * Forward only, together with all ranks of the copy, which give the same samples.
+   * Runs only the forward pass, together with all ranks of the replica, which pass the same samples.
    *
-   * @param passes that all copies make
-   * @return on the last stage nats of all bytes that it computes, else 0
+   * @param passes the number of passes that all replicas make
+   * @return on the last stage the nats of all tokens that this rank computes, otherwise 0
    */
   public double nats(Windows windows, long[] samples, int passes) {
     double nats = 0;
-    int stages = seat.stages();
+    int stages = coordinates.stages();
     operands.changed();
     operands.begin(
-        IntStream.range(0, seat.chunks())
+        IntStream.range(0, coordinates.chunks())
             .boxed()
             .flatMap(chunk -> uses(chunk, false).stream())
             .toList());
     for (int pass = 0; pass < passes; pass++) {
       load(0, windows, samples, Slices.of(samples.length, pass, passes));
-      for (int chunk = 0; chunk < seat.chunks(); chunk++) {
+      for (int chunk = 0; chunk < coordinates.chunks(); chunk++) {
         var visit = visits[chunk][0];
         try {
           if (!first(chunk)) {
-            visit.activation = taken(0, (seat.stage() + stages - 1) % stages);
+            visit.activation = taken(0, (coordinates.stage() + stages - 1) % stages);
           }
           nats += forward(visit, chunk, 0, config.context());
           if (!last(chunk)) {
-            give(visit.result, (seat.stage() + 1) % stages);
+            give(visit.result, (coordinates.stage() + 1) % stages);
           }
         } finally {
           release(visit);
@@ -251,20 +255,21 @@ public final class GptStage implements AutoCloseable {
   }
 
   private boolean first(int chunk) {
-    return seat.first() && chunk == 0;
+    return coordinates.first() && chunk == 0;
   }
 
   private boolean last(int chunk) {
-    return seat.last() && chunk == seat.chunks() - 1;
+    return coordinates.last() && chunk == coordinates.chunks() - 1;
   }
 
   private double forward(ChunkPass visit, int chunk, int batch, double scale) {
     double each = counts[batch] ? scale / config.context() : 0;
     var pass =
-        new StagePass(config, layers, sequence, operands, seat, groups, batches[batch], each);
+        new StagePass(
+            config, layers, sequence, operands, coordinates, groups, batches[batch], each);
     visit.pass = pass;
     Tensor x = first(chunk) ? pass.embedded() : view(visit.activation, batch);
-    int[] blocks = GptShard.blocks(config, seat, chunk);
+    int[] blocks = GptShard.blocks(config, coordinates, chunk);
     for (int block = blocks[0]; block < blocks[1]; block++) {
       x = pass.block(x, block);
     }
@@ -296,7 +301,7 @@ public final class GptStage implements AutoCloseable {
     }
     for (var memory : new MemorySegment[] {visit.activation, visit.gradient}) {
       if (memory != null) {
-        rooms.push(memory);
+        freeBuffers.push(memory);
       }
     }
     visit.pass = null;
@@ -306,7 +311,7 @@ public final class GptStage implements AutoCloseable {
   }
 
   private MemorySegment taken(int batch, int from) {
-    var memory = rooms.isEmpty() ? MemorySegment.NULL : rooms.pop();
+    var memory = freeBuffers.isEmpty() ? MemorySegment.NULL : freeBuffers.pop();
     if (memory.byteSize() < bytes(batch)) {
       memory = arena.allocate(bytes(batch), 64);
     }
@@ -332,20 +337,20 @@ public final class GptStage implements AutoCloseable {
   }
 
   /**
-   * To be called after the last gradients of a step: first and last stage may hold the same vectors
-   * of bytes, each with the gradient of its own use.
+   * To be called after the last gradients of a step: first and last stage may hold the same token
+   * embedding, each with the gradient of its own use.
    */
   public void complete() {
     operands.changed(); // before the next pass
-    boolean twins = seat.layers().cut() && config.style().tied();
-    if (!twins || !seat.first() && !seat.last()) {
+    boolean twins = coordinates.layers().cut() && config.style().tied();
+    if (!twins || !coordinates.first() && !coordinates.last()) {
       return;
     }
     var own = weights.gradients().get(embedding());
     if (twin.byteSize() != own.byteSize()) {
       twin = arena.allocate(own.byteSize(), 64);
     }
-    int other = seat.first() ? seat.stages() - 1 : 0;
+    int other = coordinates.first() ? coordinates.stages() - 1 : 0;
     exchange(new Operation.SendReceive(Buffer.float32(own), other, Buffer.float32(twin), other));
     long elements = own.byteSize() / Float.BYTES;
     try (var scope = new PointerScope()) {
@@ -359,7 +364,7 @@ public final class GptStage implements AutoCloseable {
         return slot;
       }
     }
-    throw new IllegalStateException("this stage has no vectors of bytes: " + seat);
+    throw new IllegalStateException("this stage has no vectors of bytes: " + coordinates);
   }
 
   @Override
