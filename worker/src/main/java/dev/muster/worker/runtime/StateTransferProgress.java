@@ -5,15 +5,15 @@ import dev.muster.state.storage.MovedBytes;
 import java.util.concurrent.TimeUnit;
 
 /**
- * When the step thread moves a state, into the memory of its host or from where it was saved. That
- * takes as long as the state is large and the storage slow, and is no hang: the thread beside it
- * shows progress meanwhile. As in Python (watch.py), a move without a further byte is given as long
+ * Tracks the step thread's saves and restores of a state. Such a transfer
+ * takes long if the state is large or the storage slow, and is no hang, so a second thread
+ * shows progress meanwhile. As in Python (watch.py), a transfer that moves no further byte is given as long
  * as PyTorch would wait for it.
  */
 final class StateTransferProgress {
-  private static final long MOST_NS = TimeUnit.MINUTES.toNanos(30);
+  private static final long STALL_NS_MAX = TimeUnit.MINUTES.toNanos(30);
 
-  private volatile Move now; // null: none is under way
+  private volatile Move current; // null: none is under way
 
   /** One transfer of state, which is under way until it is closed. */
   final class Move implements AutoCloseable {
@@ -26,29 +26,29 @@ final class StateTransferProgress {
 
     @Override
     public void close() {
-      now = null;
+      current = null;
     }
   }
 
-  /** Step thread. */
+  /** Called by the step thread. */
   Move begin(long nowNs) {
-    now = new Move(nowNs);
-    return now;
+    current = new Move(nowNs);
+    return current;
   }
 
   /**
-   * The thread beside it. When both count a sign of progress at once, one may be lost: readers look
-   * for any change, and more follow.
+   * Called by the second thread. When both threads count a sign of progress at once, one may be lost: readers look
+   * for any change, and more signs follow.
    */
   void look(ControlPage page, long nowNs) {
-    var move = now;
+    var move = current;
     if (move == null) {
       return;
     }
     long bytes = MovedBytes.total();
     move.movedNs = bytes == move.bytes ? move.movedNs : nowNs;
     move.bytes = bytes;
-    if (nowNs - move.movedNs < MOST_NS) {
+    if (nowNs - move.movedNs < STALL_NS_MAX) {
       page.progressed();
     }
   }
