@@ -12,7 +12,7 @@ import org.jline.utils.InfoCmp.Capability;
 import org.jline.utils.NonBlockingReader;
 import org.jline.utils.ShutdownHooks;
 
-/** A terminal that is ours alone until it is closed; what was on it comes back then. */
+/** The terminal's alternate screen. Closing it brings the terminal's earlier content back. */
 public final class AlternateScreen implements AutoCloseable {
   /** The size of a screen with unlimited rows. */
   public static final Size PAPER = new Size(160, Integer.MAX_VALUE);
@@ -28,7 +28,7 @@ public final class AlternateScreen implements AutoCloseable {
   private final String restoring;
   private final ShutdownHooks.Task restore = ShutdownHooks.add(this::restore);
 
-  /** In characters. */
+  /** A screen's size in characters. */
   public record Size(int columns, int rows) {}
 
   private AlternateScreen(Terminal terminal) {
@@ -42,7 +42,7 @@ public final class AlternateScreen implements AutoCloseable {
   /**
    * Takes the terminal.
    *
-   * @throws IOException there is none
+   * @throws IOException there is no terminal
    */
   public static AlternateScreen open() throws IOException {
     if (System.console() == null || !System.console().isTerminal()) {
@@ -63,7 +63,7 @@ public final class AlternateScreen implements AutoCloseable {
     return window;
   }
 
-  /** As it is now; people change it. */
+  /** Returns the current size, which changes when the user resizes the window. */
   public Size size() {
     var size = terminal.getSize();
     return size.getRows() > 0 && size.getColumns() > 0
@@ -71,7 +71,7 @@ public final class AlternateScreen implements AutoCloseable {
         : SMALLEST;
   }
 
-  /** Replaces all that is on it. */
+  /** Replaces the screen's content. */
   public void show(List<String> lines) {
     var size = size();
     if (size.rows() != display.getRows() || size.columns() != display.getColumns()) {
@@ -81,7 +81,7 @@ public final class AlternateScreen implements AutoCloseable {
     display.updateAnsi(lines, 0);
   }
 
-  /** The next key, {@link TopKeys#NONE} when there is none until then. */
+  /** Returns the next key, or {@link TopKeys#NONE} if none is pressed before the deadline. */
   public TopKeys key(long untilNs) throws IOException {
     var in = terminal.reader();
     int next = in.read(Math.max(1, TimeUnit.NANOSECONDS.toMillis(untilNs - System.nanoTime())));

@@ -51,7 +51,7 @@ public final class EventLines {
           "checkpoint.interval",
           "shutdown.overdue");
 
-  /** The line that announces the restart of a command has said this already. */
+  /** The line that announces the restart of a command makes these events redundant. */
   private static final Set<String> REPEAT_RESTART =
       Set.of("recovery.restarted", "recovery.done", "group.grown", "group.changed");
 
@@ -59,7 +59,7 @@ public final class EventLines {
   private final Predicate<String> lostPeer;
   private final ZoneId zone;
   private final Set<Object> hung = new HashSet<>(); // workers whose exit is no new failure
-  private Event revoked; // what ended the last group; null while one trains
+  private Event revoked; // the end of the last group; null while a group trains
   private GroupFormed next; // held back for the line that ends the recovery
   private boolean failureShown;
   private int restarts;
@@ -67,7 +67,7 @@ public final class EventLines {
   /**
    * Starts before the first event.
    *
-   * @param managed workers recover in place; otherwise all ranks of a command are restarted
+   * @param managed whether workers recover in place; otherwise all ranks of a command are restarted
    * @param lostPeer whether an error only says that another rank is gone
    */
   public EventLines(boolean managed, Predicate<String> lostPeer, ZoneId zone) {
@@ -76,7 +76,7 @@ public final class EventLines {
     this.zone = zone;
   }
 
-  /** The lines that this event adds, often none. */
+  /** Returns the lines that this event adds, often none. */
   public List<String> of(Event event) {
     if (QUIET.contains(event.topic()) || event.text().isBlank()) {
       return List.of();
@@ -145,7 +145,7 @@ public final class EventLines {
       return List.of(line(event, EventText.of(event)));
     }
     var lines = new ArrayList<String>();
-    if (next != null && next.lostSteps() > 0) { // it failed too, but its rollback stands
+    if (next != null && next.lostSteps() > 0) { // that group failed, but its rollback stands
       lines.add(line(event, EventText.group(next)));
     }
     next = GroupFormed.in(event).orElse(null);
@@ -170,7 +170,7 @@ public final class EventLines {
     return next == null || next.lostSteps() == Recovery.UNKNOWN ? "" : "; " + EventText.group(next);
   }
 
-  /** A group can end without a failed worker, such as by a broken collective: then say why. */
+  /** A group can end without a failed worker, such as by a broken collective: a line then says why. */
   private List<String> recovered(Event event, String text) {
     var lines = new ArrayList<String>();
     if (revoked != null && !failureShown) {

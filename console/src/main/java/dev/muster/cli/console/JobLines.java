@@ -11,7 +11,7 @@ import java.util.Locale;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** The first answers about a run, as {@code muster status} and {@code muster top} give them. */
+/** The overview of a run that {@code muster status} and {@code muster top} print first. */
 public final class JobLines {
   private JobLines() {}
 

@@ -6,10 +6,10 @@ import org.jline.utils.WCWidth;
 
 /**
  * A line that a user's program printed, made fit for a terminal whose last lines are replaced in
- * place: colours stay; what else moves the cursor, clears or renames goes. Pure.
+ * place: colours stay, and all other control sequences are removed. Pure.
  *
- * @param text ends its colours
- * @param style colours that go on in the next line
+ * @param text the line, which resets its colours at its end
+ * @param style the colours that continue in the next line
  */
 record TerminalText(String text, String style) {
   private static final String RESET = "\u001b[0m";
@@ -20,9 +20,9 @@ record TerminalText(String text, String style) {
   private static final Pattern NO_COLOUR = Pattern.compile("\u001b\\[0*m");
 
   /**
-   * Takes what a terminal may show.
+   * Keeps the part of a line that a terminal may show.
    *
-   * @param line without its end; of what it wrote over itself, the last is shown
+   * @param line without its line break; only the text after its last carriage return is shown
    * @param style the style in effect at the end of the previous line
    */
   static TerminalText of(String line, String style) {
@@ -62,7 +62,7 @@ record TerminalText(String text, String style) {
     }
   }
 
-  /** Cut to what fits one line of a terminal; a longer one would wrap and could not be replaced. */
+  /** Cuts a text to one line of a terminal; a longer text would wrap and could not be replaced. */
   static String fit(String text, int columns) {
     var colours = COLOUR.matcher(text);
     int width = 0;
@@ -82,7 +82,7 @@ record TerminalText(String text, String style) {
     return text;
   }
 
-  /** Columns of a character: 2 for those of East Asia and for pictures, none for accents. */
+  /** Returns a character's columns: 2 for East Asian characters and emoji, 0 for accents. */
   private static int width(int character) {
     return character == '\t' ? TAB : Math.max(0, WCWidth.wcwidth(character));
   }

@@ -20,7 +20,7 @@ import java.util.Optional;
 import java.util.stream.Collectors;
 
 /**
- * The screen of {@code muster top}: the run above, a list below, and what was said last. Knows no
+ * The screen of {@code muster top}: the run above, a list below, and the last message. Knows no
  * terminal.
  */
 public final class TopScreen {
@@ -33,12 +33,12 @@ public final class TopScreen {
   private static final int PAGE = 10;
 
   private Shown list = Shown.RANKS;
-  private int chosen;
+  private int selectedRow;
   private int first; // row of the list that is on top
   private boolean left;
-  private String said = "";
+  private String statusLine = "";
   private List<String> text = List.of(); // shown in the place of the list
-  private Order asked; // waits for a yes
+  private Order unconfirmed; // the order that waits for a yes
 
   /** An order that only reads: {@link #shows} gets the answer. */
   public static final String STACK = "stack";
@@ -49,7 +49,7 @@ public final class TopScreen {
     EVENTS
   }
 
-  /** What the user wants done; {@code target} as the page of the run names it. */
+  /** An action that the user has requested; {@code target} is named as on the dashboard. */
   public record Order(String act, String target) {}
 
   /** Whether the user has quit. */
@@ -57,31 +57,31 @@ public final class TopScreen {
     return left;
   }
 
-  /** Shown until the next key. */
+  /** Shows a message until the next key. */
   public void says(String text) {
-    said = text;
+    statusLine = text;
   }
 
-  /** Shown in the place of the list until Tab or Escape is pressed. */
+  /** Shows a text in the place of the list until Tab or Escape is pressed. */
   public void shows(String longText) {
     text = longText.lines().toList();
-    chosen = 0;
+    selectedRow = 0;
   }
 
-  /** A key; an order is given only after a yes. */
+  /** Handles a key, and returns an order once it needs no further confirmation. */
   public Optional<Order> pressed(TopKeys key, RunView view) {
-    said = "";
-    var before = asked;
-    asked = null;
+    statusLine = "";
+    var before = unconfirmed;
+    unconfirmed = null;
     switch (key) {
-      case UP -> chosen--;
-      case DOWN -> chosen++;
-      case PAGE_UP -> chosen -= PAGE;
-      case PAGE_DOWN -> chosen += PAGE;
+      case UP -> selectedRow--;
+      case DOWN -> selectedRow++;
+      case PAGE_UP -> selectedRow -= PAGE;
+      case PAGE_DOWN -> selectedRow += PAGE;
       case NEXT_LIST -> {
         text = List.of();
         list = Shown.values()[(list.ordinal() + 1) % Shown.values().length];
-        chosen = 0;
+        selectedRow = 0;
       }
       case YES -> {
         return Optional.ofNullable(before);
@@ -120,8 +120,8 @@ public final class TopScreen {
   }
 
   private void ask(Optional<Offer> offer, String cost) {
-    asked = offer.map(each -> new Order(each.act(), each.target())).orElse(null);
-    said =
+    unconfirmed = offer.map(each -> new Order(each.act(), each.target())).orElse(null);
+    statusLine =
         offer
             .map(each -> "y: yes. " + each.question() + cost)
             .orElse("That is not possible for this run now.");
@@ -129,11 +129,11 @@ public final class TopScreen {
 
   private Optional<JobMXBean.RankRow> rank(RunView view) {
     var ranks = view.job() == null ? List.<JobMXBean.RankRow>of() : view.job().ranks();
-    if (list != Shown.RANKS || !text.isEmpty() || chosen >= ranks.size()) {
-      said = "Select a rank first.";
+    if (list != Shown.RANKS || !text.isEmpty() || selectedRow >= ranks.size()) {
+      statusLine = "Select a rank first.";
       return Optional.empty();
     }
-    return Optional.of(ranks.get(Math.max(0, chosen)));
+    return Optional.of(ranks.get(Math.max(0, selectedRow)));
   }
 
   private Optional<Order> stack(RunView view) {
@@ -145,16 +145,16 @@ public final class TopScreen {
   }
 
   private void drain(RunView view) {
-    if (list != Shown.NODES || chosen >= view.nodes().size()) {
-      said = "Select a node first (Tab).";
+    if (list != Shown.NODES || selectedRow >= view.nodes().size()) {
+      statusLine = "Select a node first (Tab).";
       return;
     }
-    var node = view.nodes().get(Math.max(0, chosen));
+    var node = view.nodes().get(Math.max(0, selectedRow));
     boolean isUp = view.job() != null && node.state().startsWith("U");
     ask(isUp ? Optional.of(Offer.ofNode(view, node, Offer.upSlots(view))) : Optional.empty(), "");
   }
 
-  /** At most as many as there are rows, none longer than there are columns. */
+  /** Returns the screen's lines, cut to its rows and columns. */
   public List<String> lines(RunView view, Size size) {
     var lines = new ArrayList<String>();
     head(view, lines);
@@ -166,18 +166,18 @@ public final class TopScreen {
       rows.forEach(row -> lines.add("  " + row));
     } else {
       int room = Math.max(1, size.rows() - lines.size() - 2);
-      chosen = Math.clamp(chosen, 0, Math.max(0, rows.size() - 1));
-      first = Math.clamp(first, Math.max(0, chosen - room + 1), chosen);
+      selectedRow = Math.clamp(selectedRow, 0, Math.max(0, rows.size() - 1));
+      first = Math.clamp(first, Math.max(0, selectedRow - room + 1), selectedRow);
       for (int i = first; i < first + room; i++) {
-        lines.add(i < rows.size() ? (i == chosen ? "> " : "  ") + rows.get(i) : "");
+        lines.add(i < rows.size() ? (i == selectedRow ? "> " : "  ") + rows.get(i) : "");
       }
       lines.add("");
-      lines.add(said.isEmpty() ? KEYS : said);
+      lines.add(statusLine.isEmpty() ? KEYS : statusLine);
     }
     return lines.stream().map(line -> TerminalText.fit(plain(line), size.columns())).toList();
   }
 
-  /** Names and messages are others' text: none of it may move the cursor. */
+  /** Names and messages come from other programs, and must not move the cursor. */
   private static String plain(String text) {
     return PlainText.line(text).replace('\t', ' ');
   }
@@ -201,7 +201,7 @@ public final class TopScreen {
     }
   }
 
-  /** Productive first, then what cost most. */
+  /** Returns the shares of time: the productive share first, then the largest losses. */
   private static String time(RunView view) {
     if (view.allocatedSlotSeconds() <= 0) {
       return "-";
@@ -272,7 +272,7 @@ public final class TopScreen {
         .toList();
   }
 
-  /** What a step of a rank goes on: waiting for others, or all else. */
+  /** Returns the part of a rank's step time that waits for other ranks, or the remainder. */
   private static String ms(Map<String, Double> stepMs, boolean waiting) {
     return stepMs == null
         ? "-"

@@ -7,12 +7,12 @@ import java.util.OptionalLong;
 /**
  * Divides the time of a run's groups into steps that count, the step that a failure has cut short,
  * and time without a step. The ledger books a group's time as productive until it is corrected
- * here. One thread.
+ * here. Not thread-safe.
  */
 final class GroupTime {
   private static final long MS = 1_000_000L;
 
-  /** The master hears of a step with the next heartbeat, and reports it at its next look. */
+  /** The master learns of a step with the next heartbeat, and reports it at its next poll. */
   private static final long LATE_NS_MAX = 2000 * MS;
 
   private final Ledger ledger;
@@ -21,26 +21,26 @@ final class GroupTime {
   private OptionalLong startStep = OptionalLong.empty(); // empty: the script chooses it
   private long formedNs;
   private long largest;
-  private boolean reportsSteps; // some group of the run has
-  private Training training = new Training(); // that trains, or has trained last
-  private Training former = training; // the last one before it that has counted its steps
+  private boolean reportsSteps; // some group of the run has reported a step
+  private Training training = new Training(); // of the current or the last group
+  private Training former = training; // of the last earlier group that has counted its steps
 
   private static final class Training {
     boolean countsSteps;
-    boolean hasStepped; // as its master has told, which that of an earlier release has not
-    boolean waits; // for a step that is overdue
-    boolean hasExited; // with 0, so that its last step is known
+    boolean hasStepped; // by its master's event, which earlier releases do not write
+    boolean waits; // the next step is overdue
+    boolean hasExited; // with exit code 0, so that its last step is known
     long members;
-    long startNs; // booked as its start, and its first step is part of that
-    long bookedStep; // when the job ended; 0: it has not
-    long sinceNs; // later by the time without a step
+    long startNs; // the time booked as START, which includes the first step
+    long bookedStep; // the step booked at the job's end; 0 before that end
+    long sinceNs; // the start of training, moved later by the time without a step
     long startStep;
-    long step; // newest known
-    long steppedNs; // when it was committed
-    long earlierStep; // known before that one
+    long step; // the newest known step
+    long steppedNs; // when that step was committed
+    long earlierStep; // the step that was known before the newest
     long earlierNs;
     long stoppedNs;
-    long inFlightNs; // on the step that did not commit
+    long inFlightNs; // the time spent on the step that did not commit
 
     void begin(long after, long nowNs) {
       startStep = step = earlierStep = after;
@@ -65,7 +65,7 @@ final class GroupTime {
       return step > startStep ? (double) (steppedNs - sinceNs) / (step - startStep) : 0;
     }
 
-    /** The last step before a wait was heard of late, unlike a step that others have followed. */
+    /** The last step before a wait is reported late, so its time is corrected by the pace. */
     void beginsToWait() {
       if (!waits && earlierStep > startStep) {
         double paceNs = (double) (earlierNs - sinceNs) / (earlierStep - startStep);
@@ -106,9 +106,10 @@ final class GroupTime {
     }
   }
 
-  /** The newest group has begun with so many members. */
+  /** The newest group has begun to train with this number of members. */
   void trains(int members, long nowNs) {
-    ledger.opened(nowNs, generation, members); // none has ended since, or another group is formed
+    // No member has ended since the group was formed, or another group would have replaced it.
+    ledger.opened(nowNs, generation, members);
     ledger.trains(nowNs, generation, startStep.orElse(Long.MAX_VALUE));
     history.trains(nowNs, generation, startStep.orElse(0));
     training = new Training();
@@ -135,7 +136,7 @@ final class GroupTime {
 
   /** Takes the newest step of a sample, and whether the next one is overdue. */
   void sampled(long step, long steppedNs, boolean waits, long nowNs) {
-    if (training.bookedStep > 0 && step > training.bookedStep) { // as the ranks told at their end
+    if (training.bookedStep > 0 && step > training.bookedStep) { // the ranks' final report
       ledger.hadReached(step);
       training.bookedStep = step;
     }
@@ -188,7 +189,7 @@ final class GroupTime {
         isOpen ? training.steppedNs : nowNs, nowNs, starts ? TimeClass.START : TimeClass.SCRIPT);
   }
 
-  /** Returns the account with the {@link #gap}, which the ledger has yet to hear of. */
+  /** Returns the account with the {@link #gap}, which the ledger has not booked yet. */
   Account withGap(Account booked, long nowNs) {
     var gap = gap(nowNs);
     var ns = BigInteger.valueOf(gap.toNs() - gap.fromNs());
@@ -217,7 +218,7 @@ final class GroupTime {
     ledger.stopped(nowNs, generation, trained);
     training.bookedStep = jobEnds && steps > 0 && training.countsSteps ? start + steps : 0;
     history.stopped(nowNs, generation, trained);
-    ledger.revoked(nowNs, 0, generation); // who tells it knows it
+    ledger.revoked(nowNs, 0, generation); // the master that reports the end knows of it
     history.revoked(nowNs, 0, generation);
   }
 
@@ -232,7 +233,7 @@ final class GroupTime {
     }
   }
 
-  /** The newest group trains, and its master tells the phases of the recovery before. */
+  /** The newest group trains, and its master reports the phases of the preceding recovery. */
   void recovered(Event recovery) {
     long detectNs = Math.min(ns(recovery, "detectMs"), former.inFlightNs);
     ledger.reclassify(TimeClass.REDONE, TimeClass.DETECT, former.members, detectNs);

@@ -2,7 +2,7 @@ package dev.muster.master.account;
 
 /**
  * The slots of one node. A spare beside ranks waits for one of their GPUs, so a node is taken to
- * have as many GPUs as it has had ranks at once. A node that has had none stands idle as a whole.
+ * have as many GPUs as it has had ranks at once. A node that has had no rank is idle as a whole.
  */
 final class HostSlots {
   /** The node's number in the history. */

@@ -16,15 +16,15 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * The account and the history of a run, from what its master has told: lines of {@code
- * events.jsonl} and {@code history.jsonl} in the order of time. What they leave open is filled in
- * with what is known later (the phases of a recovery), or with the mean (half a step, where the
- * time of the last commit is unknown). One thread.
+ * The account and the history of a run, from its master's reports: lines of {@code
+ * events.jsonl} and {@code history.jsonl} in the order of time. Gaps in the lines are filled
+ * from later reports (the phases of a recovery), or with the mean (half a step, where the time of
+ * the last commit is unknown). Not thread-safe.
  */
 public final class RunAccount {
   private static final long MS = 1_000_000L;
 
-  /** With a master there are lines more often than this. */
+  /** A running master writes lines more often than this. */
   private static final long SILENCE_NS = 120_000 * MS;
 
   private final Ledger ledger = new Ledger();
@@ -32,25 +32,25 @@ public final class RunAccount {
   private final Map<String, HostSlots> hosts = new HashMap<>();
   private final List<String> names = new ArrayList<>();
   private final Map<String, Worker> workers = new HashMap<>();
-  private final Map<String, String> losses = new HashMap<>(); // of workers, until they are charged
+  private final Map<String, String> losses = new HashMap<>(); // by worker, until it is charged
   private final GroupTime groups = new GroupTime(ledger, history);
   private long beginEpochMillis = -1;
   private long nowNs;
   private long generation;
   private boolean over;
   private double overheadShare; // as the current master has measured it
-  private BigInteger measuredNs; // of all ranks; null: its master has not told
+  private BigInteger measuredNs; // the time of all ranks behind that share; null: not reported
   private BigInteger earlierStepsNs = BigInteger.ZERO; // under earlier masters
   private BigInteger earlierOverheadNs = BigInteger.ZERO;
 
   private record Worker(HostSlots host, long condition) {}
 
-  /** When its first line was written; -1 before it. */
+  /** Returns when the run's first line was written; -1 before that line. */
   public long beginEpochMillis() {
     return beginEpochMillis;
   }
 
-  /** From the first line to the last. */
+  /** Returns the time from the first line to the last. */
   public long elapsedNs() {
     return nowNs;
   }
@@ -60,14 +60,14 @@ public final class RunAccount {
     return List.copyOf(names);
   }
 
-  /** Until the last line. */
+  /** Returns the account up to the last line. */
   public Account account() {
     var booked = groups.withGap(ledger.account(nowNs), nowNs);
     return booked.withProductiveAs(TimeClass.OVERHEAD, overheadIn(booked.of(TimeClass.PRODUCTIVE)));
   }
 
   /**
-   * Only steps that were kept have overhead: the others are lost as a whole. The share applies to
+   * Only steps that were kept have overhead: redone steps are lost as a whole. The share applies to
    * no more time than it was measured in, because the first seconds have one-time costs.
    */
   private BigInteger overheadIn(BigInteger stepsNs) {
@@ -92,7 +92,7 @@ public final class RunAccount {
     return account.of(TimeClass.PRODUCTIVE).doubleValue() / account.allocated().doubleValue();
   }
 
-  /** Until the last line. */
+  /** Returns the history up to the last line. */
   public History history() {
     return history.until(groups.gap(nowNs));
   }
@@ -101,15 +101,15 @@ public final class RunAccount {
     if (beginEpochMillis < 0) {
       beginEpochMillis = epochMillis;
     }
-    nowNs = Math.max(nowNs, (epochMillis - beginEpochMillis) * MS); // clocks are set back
+    nowNs = Math.max(nowNs, (epochMillis - beginEpochMillis) * MS); // clocks may be set back
   }
 
-  /** Time passes and nothing else. */
+  /** Advances the time without a line. */
   public void until(long epochMillis) {
     at(epochMillis);
   }
 
-  /** A line of {@code history.jsonl}. */
+  /** Takes a line of {@code history.jsonl}. */
   public void sample(Sample sample) {
     at(sample.atEpochMillis());
     sample.ready().forEach(this::ready);
@@ -127,14 +127,14 @@ public final class RunAccount {
     }
   }
 
-  /** A line of {@code events.jsonl}. */
+  /** Takes a line of {@code events.jsonl}. */
   public void event(Event event) {
     long beforeNs = nowNs;
     at(event.atEpochMillis());
     switch (event.topic()) {
       case "master.resumed" -> masterReplaced(beforeNs);
       case Event.RESUMED, "job.reopened" -> resumed(beforeNs);
-      case "job.paused", "job.unpaused" -> heard(event);
+      case "job.paused", "job.unpaused" -> observe(event);
       case "worker.finished" -> groups.exited(event.number("step", 0), true, nowNs);
       case GroupStepped.TOPIC -> groups.stepped(event.number("step", 0), nowNs);
       case "node.registered" -> registered(event);
@@ -151,7 +151,7 @@ public final class RunAccount {
       case "generation.formed" -> formed(event);
       case "generation.revoked" -> {
         stop();
-        heard(event);
+        observe(event);
       }
       case "recovery.done" -> groups.recovered(event);
       case "job.ending" -> over();
@@ -160,7 +160,7 @@ public final class RunAccount {
     }
   }
 
-  private void heard(Event event) {
+  private void observe(Event event) {
     var observation = new Observation(event.topic(), event.text(), event.fields());
     ledger.noted(nowNs, observation);
     history.heard(nowNs, observation);
@@ -182,7 +182,7 @@ public final class RunAccount {
   private void registered(Event event) {
     var host = host(event.field("node"));
     if (event.number("workers", 0) == 0) {
-      endAll(host); // it has none any more
+      endAll(host); // the node's workers are gone
     }
     up(host);
     host.leaves = false;
@@ -208,7 +208,7 @@ public final class RunAccount {
     }
     endAll(host);
     if (host.leaves) {
-      resize(host, 0); // it left in order: its slots are no longer charged
+      resize(host, 0); // the node was drained: its slots are no longer charged
       return;
     }
     if (!over) {
@@ -235,7 +235,7 @@ public final class RunAccount {
     }
     host.workers++;
     if (host.workers > host.slots()) {
-      resize(host, host.workers); // one more than it has said
+      resize(host, host.workers); // more workers than the node has registered slots
     }
     ledger.launched(nowNs, host.index);
     workers.put(worker, new Worker(host, FleetListener.STARTING));
@@ -307,12 +307,12 @@ public final class RunAccount {
     ledger.ended(nowNs, worker.host().index, worker.condition(), false);
   }
 
-  /** A failure, and not what followed from one. */
+  /** Records a failure that the master has charged, as opposed to a consequence of one. */
   private void charged(String worker, String text) {
     int slash = worker.lastIndexOf('/');
     var host = slash < 0 ? null : hosts.get(worker.substring(0, slash));
     if (host != null && host.leaves) {
-      return; // it was asked to go
+      return; // the node was asked to leave
     }
     var loss = losses.get(worker);
     losses.clear();
@@ -338,7 +338,7 @@ public final class RunAccount {
     over = false;
     ledger.reopened(nowNs);
     history.skip(nowNs, nowNs);
-    heard(new Event(0, Event.RESUMED, "", Map.of()));
+    observe(new Event(0, Event.RESUMED, "", Map.of()));
     masterReplaced(nowNs);
   }
 
@@ -378,7 +378,7 @@ public final class RunAccount {
     ledger.opened(nowNs, generation, members.size());
     history.opened(nowNs, generation, members.size());
     members.forEach(this::enter);
-    heard(event);
+    observe(event);
   }
 
   private void doing(Event event) {
@@ -387,7 +387,7 @@ public final class RunAccount {
     } else if (Doing.FINISHING.in(event)) {
       over();
     } else {
-      heard(event);
+      observe(event);
     }
   }
 
@@ -402,7 +402,7 @@ public final class RunAccount {
     groups.stop(over, nowNs);
   }
 
-  /** What comes is no training. */
+  /** Marks the end of training. */
   private void over() {
     if (!over) {
       over = true;

@@ -10,7 +10,7 @@
  * <ul>
  *   <li><i>slow</i>, <i>checkpoint</i> and <i>unfinished</i> count as <i>productive</i>. So does
  *       all running time of a command that reports no steps.
- *   <li><i>script</i> is the time by which an overdue step has exceeded the usual ones.
+ *   <li><i>script</i> is the time by which an overdue step has exceeded the usual step time.
  *   <li><i>start</i> includes the time of a restarted script until its first step has ended.
  *   <li><i>overhead</i> is the share of the kept steps that the ranks have measured as Muster's.
  *   <li><i>redone</i> includes the part of a step that a failure interrupted: half a step when the

@@ -29,9 +29,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Serves the page of a living run on loopback, its figures, and what an operator can do. Whatever
- * tells of the run or changes it needs the run's token in a header, which no other site's page can
- * send; requests for another host's name are refused, so that no other name leads here.
+ * Serves a live run's dashboard, figures and operator actions on loopback. Every request that reads
+ * or changes the run needs the run's token in a header, which no other site's page can send.
+ * Requests for another host name are refused, against DNS rebinding.
  */
 public final class Console implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(Console.class);
@@ -50,7 +50,7 @@ public final class Console implements AutoCloseable {
   private final OutputTail outputs;
   private final LiveStack stacks;
   private final WorkerLogReader logs;
-  private volatile Told told; // most readers of one state have the same parts of it already
+  private volatile CachedAnswer cachedAnswer; // most readers of one state need the same parts
 
   private Console(
       RunFolder folder, HttpServer server, String token, Published published, Operator operator) {
@@ -64,9 +64,9 @@ public final class Console implements AutoCloseable {
     this.outputs = new OutputTail(folder);
   }
 
-  /** What the master publishes, asked by any thread. */
+  /** The state that the master publishes. Any thread may read it. */
   public interface Published {
-    /** The run as it stands; null before it has told anything. */
+    /** Returns the run's current state; null before the master's first report. */
     Shown newest();
 
     /** Waits for the run's result, and returns whether it has come. */
@@ -81,7 +81,7 @@ public final class Console implements AutoCloseable {
    */
   public record Shown(
       RunView view, String title, Map<String, String> parts, Map<String, String> marks) {
-    /** With marks of its own. */
+    /** Computes the marks from the parts. */
     public Shown(RunView view, String title, Map<String, String> parts) {
       this(view, title, parts, marks(parts));
     }
@@ -94,8 +94,8 @@ public final class Console implements AutoCloseable {
   }
 
   /**
-   * Begins to serve; {@code console.json} of the run folder says where and with which token, which
-   * a later master of the run keeps, and the port if it is free.
+   * Begins to serve, and writes the address and the token to {@code console.json} in the run
+   * folder. A later master of the run keeps the token, and the port if it is free.
    *
    * @throws IOException no port, or the file cannot be written
    */
@@ -128,7 +128,7 @@ public final class Console implements AutoCloseable {
     return HexFormat.of().formatHex(bytes);
   }
 
-  /** Where it listens. */
+  /** Returns the port on which the server listens. */
   public int port() {
     return server.getAddress().getPort();
   }
@@ -170,14 +170,14 @@ public final class Console implements AutoCloseable {
     }
   }
 
-  private record Told(Shown shown, Set<String> parts, Answer answer) {}
+  private record CachedAnswer(Shown shown, Set<String> parts, Answer answer) {}
 
   private Answer answer(HttpExchange exchange) throws IOException {
     var headers = exchange.getRequestHeaders();
     var authorization = headers.getFirst("Authorization");
     boolean isHere = HostHeaderCheck.here(headers.getFirst("Host"), headers.getFirst("Origin"));
-    boolean may = isHere && shows(authorization, token) || isRemote(authorization);
-    if (!isHere && !may) {
+    boolean isAuthorized = isHere && shows(authorization, token) || isRemote(authorization);
+    if (!isHere && !isAuthorized) {
       return Answer.plain(403, "the dashboard is served only as 127.0.0.1 or localhost");
     }
     var path = exchange.getRequestURI().getPath();
@@ -199,8 +199,8 @@ public final class Console implements AutoCloseable {
         return ready();
       }
       default -> {
-        return may
-            ? told(path, exchange)
+        return isAuthorized
+            ? authorizedAnswer(path, exchange)
             : Answer.plain(401, "needs the token of console.json: Authorization: Bearer TOKEN");
       }
     }
@@ -220,7 +220,7 @@ public final class Console implements AutoCloseable {
             ("Bearer " + token).getBytes(StandardCharsets.UTF_8));
   }
 
-  /** Whether there is a group that trains, or has until the run's end. */
+  /** Answers whether a group trains, or has trained to the run's end. */
   private Answer ready() {
     var shown = published.newest();
     var job = shown == null ? null : shown.view().job();
@@ -229,7 +229,7 @@ public final class Console implements AutoCloseable {
         : Answer.plain(503, job == null ? "no job yet" : "not training: " + job.state());
   }
 
-  private Answer told(String path, HttpExchange exchange) throws IOException {
+  private Answer authorizedAnswer(String path, HttpExchange exchange) throws IOException {
     var shown = published.newest();
     if (shown == null) {
       return Answer.plain(503, "the master has not reported anything yet");
@@ -251,9 +251,9 @@ public final class Console implements AutoCloseable {
   }
 
   /**
-   * Those parts that the reader does not have yet.
+   * Returns the parts of the page that the reader does not have yet.
    *
-   * @param query {@code have=ID:MARK,…}; null: nothing
+   * @param query {@code have=ID:MARK,…}; null: the reader has no part
    */
   private Answer parts(Shown shown, String query) throws IOException {
     var had =
@@ -262,7 +262,7 @@ public final class Console implements AutoCloseable {
             : new HashSet<>(List.of(query.replaceFirst("^have=", "").split(",")));
     var fresh = new LinkedHashMap<>(shown.parts());
     fresh.keySet().removeIf(id -> had.contains(id + ":" + shown.marks().get(id)));
-    var former = told;
+    var former = cachedAnswer;
     if (former != null && former.shown() == shown && former.parts().equals(fresh.keySet())) {
       return former.answer();
     }
@@ -279,7 +279,7 @@ public final class Console implements AutoCloseable {
                 shown.marks(),
                 "parts",
                 fresh));
-    told = new Told(shown, fresh.keySet(), answer);
+    cachedAnswer = new CachedAnswer(shown, fresh.keySet(), answer);
     return answer;
   }
 

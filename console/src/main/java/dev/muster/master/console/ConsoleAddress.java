@@ -11,7 +11,7 @@ import java.time.Instant;
 import javax.net.ssl.HttpsURLConnection;
 import javax.net.ssl.SSLSocketFactory;
 
-/** Where a master's console answers, together with what proves that the caller may ask. */
+/** Where a master's console answers, together with the caller's credentials. */
 public final class ConsoleAddress implements ConsoleRequests {
   private static final int CONNECT_MS = 3_000;
   private static final int ANSWER_MS = 15_000;
@@ -58,7 +58,7 @@ public final class ConsoleAddress implements ConsoleRequests {
     http.setRequestProperty("Authorization", "Bearer " + token);
     if (body != null) {
       http.setDoOutput(true);
-      http.setFixedLengthStreamingMode(body.length); // otherwise the JDK may send it twice
+      http.setFixedLengthStreamingMode(body.length); // otherwise the JDK may send the body twice
       try (var out = http.getOutputStream()) {
         out.write(body);
       }

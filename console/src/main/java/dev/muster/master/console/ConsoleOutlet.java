@@ -25,27 +25,27 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What a run shows of its record: its page and its beans while it goes on, and {@code report.html}
- * at its end. On a thread of its own, so nothing waits for it but the end of the run, and that not
- * for long; whatever fails here is logged and changes nothing else.
+ * Shows a run's record: the dashboard and the beans during the run, and {@code report.html} at its
+ * end. The outlet has its own thread, for which only the run's end waits, and only briefly. An
+ * error here is logged and does not affect the run.
  */
 public final class ConsoleOutlet implements RunReport.Outlet, Console.Published {
   private static final Logger LOG = LoggerFactory.getLogger(ConsoleOutlet.class);
   private static final long PAGE_SECONDS = 20;
-  private static final long FRESH_NS = 900_000_000L; // so old may be what is shown
+  private static final long FRESH_NS = 900_000_000L; // the greatest age of shown figures
 
   private final RunFolder folder;
   private final Supplier<MasterSnapshot> master;
   private final RecordKeeper keeper;
   private final PageFragmentCache kept = new PageFragmentCache();
   private final CountDownLatch ended = new CountDownLatch(1);
-  private final ExecutorService own =
+  private final ExecutorService executor =
       Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("console").factory());
-  private boolean broken; // told once
+  private boolean broken; // only the first error is logged
   private Console server; // null: not served
-  private Supplier<MusterBeans> makesBeans; // null: there are to be none
+  private Supplier<MusterBeans> makesBeans; // null: the run has no beans
   private MusterBeans beans; // null before the first report
-  private long beansNs; // when they were told last
+  private long beansNs; // when the beans were last updated
   private volatile Drawn drawn;
 
   private record Drawn(long atNs, Console.Shown shown) {
@@ -55,9 +55,9 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
   }
 
   /**
-   * The same, served to browsers on loopback and to JMX as long as the run goes on.
+   * Writes the report, and serves the run to browsers on loopback and to JMX while it lasts.
    *
-   * @param beans registers them; called with the first report, off the start-up path of the master
+   * @param beans registers the beans; called with the first report, off the start-up path of the master
    */
   public ConsoleOutlet(
       RunFolder folder,
@@ -67,7 +67,7 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
       Supplier<MusterBeans> beans) {
     this(folder, keeper, master);
     this.makesBeans = beans;
-    own.execute(() -> safely(() -> server = Console.open(folder, this, operator)));
+    executor.execute(() -> safely(() -> server = Console.open(folder, this, operator)));
   }
 
   /** Writes only the report. */
@@ -94,27 +94,27 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
 
   @Override
   public void event(Event event) {
-    own.execute(() -> safely(() -> withBeans(all -> all.event(event))));
+    executor.execute(() -> safely(() -> withBeans(all -> all.event(event))));
   }
 
   @Override
   public void progress(Progress progress) {
-    own.execute(() ->
+    executor.execute(() ->
         safely(() -> {
           long nowNs = System.nanoTime();
           if (beans == null || nowNs - beansNs >= FRESH_NS) {
             beansNs = nowNs;
-            tellBeans();
+            updateBeans();
           }
         }));
   }
 
   /** Updates the master's bean, which otherwise waits for progress that a lone master lacks. */
   public void masterChanged() {
-    own.execute(() -> safely(() -> withBeans(all -> all.publish(master.get()))));
+    executor.execute(() -> safely(() -> withBeans(all -> all.publish(master.get()))));
   }
 
-  private void tellBeans() {
+  private void updateBeans() {
     withBeans(all -> {
       all.publish(master.get());
       Optional.ofNullable(keeper.look(RunRecord::job)).ifPresent(all::publish);
@@ -133,11 +133,11 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
   @Override
   public void result(Result result) throws Exception {
     var page =
-        own.submit(() ->
+        executor.submit(() ->
             safely(() -> {
-              tellBeans(); // all places end with the same figures
+              updateBeans(); // all views end with the same figures
               var now = master.get();
-              if (drawn != null) { // someone has the page open
+              if (drawn != null) { // a browser has the dashboard open
                 drawn = null;
                 draw();
               }
@@ -156,7 +156,7 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
       return last.shown();
     }
     try {
-      return own.submit(this::draw).get(PAGE_SECONDS, TimeUnit.SECONDS);
+      return executor.submit(this::draw).get(PAGE_SECONDS, TimeUnit.SECONDS);
     } catch (ExecutionException | TimeoutException | RejectedExecutionException late) {
       return last == null ? null : last.shown();
     } catch (InterruptedException e) {
@@ -165,7 +165,7 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
     }
   }
 
-  /** Once for all who have waited for it. */
+  /** Renders the page once for all requests that have waited for it. */
   private Console.Shown draw() {
     if (drawn == null || !drawn.fresh()) {
       var now = master.get();
@@ -200,10 +200,10 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
 
   @Override
   public void close() {
-    own.execute(() -> safely(this::stopServing));
-    own.shutdown();
+    executor.execute(() -> safely(this::stopServing));
+    executor.shutdown();
     try {
-      own.awaitTermination(PAGE_SECONDS, TimeUnit.SECONDS);
+      executor.awaitTermination(PAGE_SECONDS, TimeUnit.SECONDS);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }

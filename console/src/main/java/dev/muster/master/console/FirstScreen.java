@@ -16,7 +16,7 @@ import java.util.Locale;
 
 /**
  * The top of a run's page: whether it trains, how far it is, its loss, what a failure would cost,
- * and what went wrong last.
+ * and the last failure.
  */
 record FirstScreen(RunView view, LostWorkerOutput words) {
   /** Returns the markup, with buttons for these actions. */

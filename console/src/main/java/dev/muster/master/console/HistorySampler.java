@@ -10,9 +10,9 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * Which progress is written to {@code history.jsonl}: what changes more than figures, and a
- * thousandth of the run's age after the last one, at least a second and at most a minute. One
- * thread.
+ * Chooses the progress reports that are written to {@code history.jsonl}: each that changes more
+ * than figures, and otherwise one after a thousandth of the run's age, which is at least a second
+ * and at most a minute. Not thread-safe.
  */
 final class HistorySampler {
   private static final long MILLIS_MIN = 1000;
@@ -31,9 +31,9 @@ final class HistorySampler {
   }
 
   /**
-   * The line to write of it, if any.
+   * Returns the line to write for this report, if any.
    *
-   * @param steppedEpochMillis when its step was heard of
+   * @param steppedEpochMillis when the master learned of the report's step
    */
   Optional<Sample> progress(Progress now, long steppedEpochMillis) {
     var workers = now.spareWorkers().stream().map(Progress.Rank::worker).toList();

@@ -14,7 +14,7 @@ final class LossPlot {
   private LossPlot() {}
 
   /**
-   * The picture, as markup.
+   * Returns the plot as SVG markup.
    *
    * @param points at least two
    */

@@ -2,9 +2,9 @@ package dev.muster.master.console;
 
 import dev.muster.master.page.Html;
 
-/** What a lost worker had printed, on a page: at a click, or in it. */
+/** Shows a lost worker's last output on a page, either on a click or embedded. */
 interface LostWorkerOutput {
-  /** The page can ask for it. */
+  /** Adds a button that fetches the output from the master. */
   LostWorkerOutput ASKED_FOR =
       (worker, page) ->
           page.add(
@@ -16,18 +16,18 @@ interface LostWorkerOutput {
   /**
    * Adds a worker's last output to the page.
    *
-   * @param worker {@code node/number}; empty or null if the lost worker is unknown
+   * @param worker {@code node/number}
    */
   void add(String worker, Html page);
 
-  /** Likewise, for any worker. */
+  /** Calls {@link #add}, unless the lost worker is unknown: empty or null. */
   default void of(String worker, Html page) {
     if (worker != null && !worker.isEmpty()) {
       add(worker, page);
     }
   }
 
-  /** The page holds them, as far as they are on this host. */
+  /** Embeds the output in the page, if the worker's logs are on this host. */
   static LostWorkerOutput written(OutputTail outputs) {
     return (worker, page) -> {
       var text = outputs.lastOf(worker);

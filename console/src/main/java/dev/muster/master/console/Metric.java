@@ -20,8 +20,8 @@ import java.util.stream.Collectors;
  *
  * @param type as Prometheus calls it: {@code gauge} or {@code counter}
  * @param help a sentence, with the unit
- * @param label name of its one label, empty: it has none
- * @param values by the value of the label; those that are not finite are unknown and left out
+ * @param label the name of the metric's only label; empty for none
+ * @param values by the value of the label; values that are not finite are unknown and left out
  */
 record Metric(
     String name,
@@ -30,7 +30,7 @@ record Metric(
     String label,
     Function<RunView, Map<String, Double>> values) {
 
-  /** All there are; docs/reference/metrics.md has a line for each. */
+  /** All metrics; docs/reference/metrics.md has a line for each. */
   static final List<Metric> ALL =
       List.of(
           new Metric(
@@ -293,11 +293,11 @@ record Metric(
   }
 
   private static Map<String, Double> overhead(RunView view) {
-    var own = view.job().overhead();
-    return own == null
+    var overhead = view.job().overhead();
+    return overhead == null
         ? Map.of()
         : Map.of(
-            "bookkeeping", own.bookkeeping(), "checks", own.checks(), "snapshots", own.snapshots());
+            "bookkeeping", overhead.bookkeeping(), "checks", overhead.checks(), "snapshots", overhead.snapshots());
   }
 
   private static double of(RunView view, ToDoubleFunction<Utilization> figure) {

@@ -40,7 +40,7 @@ public record Offer(String act, String target, String label, String question) {
     return offers;
   }
 
-  /** Returns the replacement of a rank's process, if it has one in a group that lives. */
+  /** Returns the replacement of a rank's process, if the rank has one in a running group. */
   public static Optional<Offer> ofRank(RunView view, RankRow rank) {
     if (!isLive(view) || !view.job().state().equals("RUNNING") || rank.pid() <= 0) {
       return Optional.empty();

@@ -10,10 +10,10 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 
-/** What an operator can do to a run over its page. */
+/** The actions that an operator can take on a run through its dashboard. */
 final class OperatorActions {
   private static final int ANSWER_SECONDS = 10;
-  private static final long LOOK_NS = 200_000_000L;
+  private static final long POLL_NS = 200_000_000L;
   private static final String REASON = "requested by an operator";
 
   private final Console.Published published;
@@ -25,15 +25,15 @@ final class OperatorActions {
   }
 
   /**
-   * An order.
+   * A requested action.
    *
    * @param act {@code stop}, {@code checkpoint}, {@code save} (which also waits for the
    *     checkpoint), {@code pause}, {@code resume}, {@code replace}, {@code drain} or {@code
    *     reload}
    * @param target worker or node, where one is needed
-   * @param generation that the operator looks at; what needs no target does not depend on it
+   * @param generation the generation that the operator sees; only {@code replace} checks it
    * @param arguments the new arguments for a reload; null keeps the current ones
-   * @param settings that a reload changes; null for none
+   * @param settings the settings that a reload changes; null for none
    */
   record Order(
       String act,
@@ -42,7 +42,7 @@ final class OperatorActions {
       List<String> arguments,
       Map<String, String> settings) {}
 
-  /** Whether it is being done, and in words. */
+  /** Whether the action was accepted, and a message for the operator. */
   record Answer(boolean accepted, String message) {}
 
   Answer act(Order order) {
@@ -83,7 +83,7 @@ final class OperatorActions {
       if (step != before) {
         return new Answer(true, "Step %d is saved in %s.".formatted(step, view.checkpointPlace()));
       }
-      LockSupport.parkNanos(LOOK_NS);
+      LockSupport.parkNanos(POLL_NS);
     }
     return answer;
   }

@@ -11,13 +11,13 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
 
-/** The end of what a worker has printed. */
+/** The end of a worker's output. */
 record OutputTail(RunFolder folder) {
   private static final int BYTES_MAX = 1 << 16;
-  private static final int LAST_BYTES = 3000; // what a page holds of each
+  private static final int LAST_BYTES = 3000; // of each log, embedded in a page
   private static final String KEY = "worker=";
 
-  /** For a query {@code worker=NODE/NUMBER}. */
+  /** Returns the end of both logs for a query {@code worker=NODE/NUMBER}. */
   String of(String query, WorkerLogReader elsewhere) throws IOException {
     var named = worker(query);
     if (named.isEmpty()) {
@@ -36,7 +36,7 @@ record OutputTail(RunFolder folder) {
     return end(logs.resolve("stdout.log"), BYTES_MAX) + end(logs.resolve("stderr.log"), BYTES_MAX);
   }
 
-  /** The last lines that a worker wrote; empty: it wrote none, or elsewhere. */
+  /** Returns a worker's last lines; empty if it wrote none, or ran on another host. */
   String lastOf(String worker) {
     try {
       var logs = folder.logs(WorkerId.parse(worker));
@@ -50,7 +50,7 @@ record OutputTail(RunFolder folder) {
     return Files.exists(file) && Files.size(file) > 0 ? end(file, LAST_BYTES) : "";
   }
 
-  /** That the query names; empty: none. */
+  /** Returns the worker that the query names, if any. */
   static Optional<WorkerId> worker(String query) {
     try {
       return query.startsWith(KEY)
@@ -63,12 +63,12 @@ record OutputTail(RunFolder folder) {
     }
   }
 
-  private static String end(Path file, int most) throws IOException {
+  private static String end(Path file, int bytesMax) throws IOException {
     if (!Files.exists(file)) {
       return "";
     }
     try (var in = new RandomAccessFile(file.toFile(), "r")) {
-      long from = Math.max(0, in.length() - most);
+      long from = Math.max(0, in.length() - bytesMax);
       var bytes = new byte[(int) (in.length() - from)];
       in.seek(from);
       in.readFully(bytes);

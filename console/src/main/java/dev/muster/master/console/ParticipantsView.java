@@ -6,14 +6,14 @@ import java.util.HashMap;
 import java.util.List;
 
 /**
- * Who takes part, as far as the page shows it: what changes all the time is rounded as the page
- * does, or left out. Cheap to make and to compare, however many there are.
+ * The ranks and nodes as far as the dashboard shows them: figures that change all the time are
+ * rounded as on the page, or left out. Cheap to make and to compare, also for many nodes.
  */
 final class ParticipantsView {
-  /** Whose last word is younger is well. */
+  /** A heartbeat younger than this is shown as "just now". */
   static final int JUST_NOW_SECONDS = 3;
 
-  private static final long MEMORY_SHOWN = 1L << 29; // half of what the page tells apart
+  private static final long MEMORY_SHOWN = 1L << 29; // half of the page's resolution
 
   private ParticipantsView() {}
 
@@ -32,7 +32,7 @@ final class ParticipantsView {
 
   private record Gpu(long busy, long celsius, long eccErrors, int xid) {}
 
-  /** What the ranks are drawn from. */
+  /** Returns the values from which the list of ranks is rendered. */
   static List<Object> of(RunView view) {
     var all = new ArrayList<Object>();
     if (view.job() == null) {
@@ -49,7 +49,7 @@ final class ParticipantsView {
     return all;
   }
 
-  /** What the nodes are drawn from. */
+  /** Returns the values from which the table of nodes is rendered. */
   static List<Object> hosts(RunView view) {
     var hosts = new HashMap<String, HostRow>();
     view.hosts().forEach(host -> hosts.put(host.node(), host));

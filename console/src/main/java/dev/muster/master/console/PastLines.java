@@ -17,15 +17,15 @@ final class PastLines {
   private final Source samples;
   private final Source stored;
   private final Consumer<RecordLine> reader;
-  private final Set<RecordLine> ownOfMoment = new HashSet<>();
+  private final Set<RecordLine> folderLinesOfMoment = new HashSet<>();
   private long moment;
 
   private static final class Source {
-    private final Iterator<RecordLine> rest;
+    private final Iterator<RecordLine> remaining;
     private RecordLine next; // null: there is no more
 
     Source(Iterator<RecordLine> lines) {
-      rest = lines;
+      remaining = lines;
       take();
     }
 
@@ -35,7 +35,7 @@ final class PastLines {
 
     RecordLine take() {
       var taken = next;
-      next = rest.hasNext() ? rest.next() : null;
+      next = remaining.hasNext() ? remaining.next() : null;
       return taken;
     }
   }
@@ -54,7 +54,7 @@ final class PastLines {
     new EventTail(folder.events())
         .readAll(event -> {
           past.before(event.atEpochMillis());
-          past.own(RecordLine.of(event));
+          past.passFromFolder(RecordLine.of(event));
         });
     past.before(Long.MAX_VALUE);
   }
@@ -62,22 +62,22 @@ final class PastLines {
   private void before(long epochMillis) {
     while (Math.min(samples.atEpochMillis(), stored.atEpochMillis()) < epochMillis) {
       if (samples.atEpochMillis() <= stored.atEpochMillis()) {
-        own(samples.take());
+        passFromFolder(samples.take());
       } else {
         var line = stored.take();
-        if (line.atEpochMillis() >= moment && !ownOfMoment.contains(line)) {
+        if (line.atEpochMillis() >= moment && !folderLinesOfMoment.contains(line)) {
           reader.accept(line);
         }
       }
     }
   }
 
-  private void own(RecordLine line) {
+  private void passFromFolder(RecordLine line) {
     if (line.atEpochMillis() > moment) {
       moment = line.atEpochMillis();
-      ownOfMoment.clear();
+      folderLinesOfMoment.clear();
     }
-    ownOfMoment.add(line);
+    folderLinesOfMoment.add(line);
     reader.accept(line);
   }
 }

@@ -33,8 +33,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The record of a named run beside its checkpoints, for the masters of later commands on other
- * nodes. The leader rewrites one file until that is full. The files are encrypted, since events may
- * quote a script's arguments. Any thread; the storage is used by a thread of its own.
+ * nodes. The leader rewrites one file until the file is full. The files are encrypted, since events may
+ * quote a script's arguments. Thread-safe; a thread of its own uses the storage.
  */
 final class RecordArchive {
   private static final Logger LOG = LoggerFactory.getLogger(RecordArchive.class);
@@ -50,8 +50,9 @@ final class RecordArchive {
   private final ScheduledThreadPoolExecutor storage =
       new ScheduledThreadPoolExecutor(1, Thread.ofPlatform().daemon().name("archive").factory());
   private final List<RecordLine> unwritten = new ArrayList<>(); // guarded by this
-  private long dueMillis = Long.MAX_VALUE; // likewise
-  private final List<RecordLine> open = new ArrayList<>(); // this and the next: of that thread
+  private long dueMillis = Long.MAX_VALUE; // guarded by this
+  // Only the storage's thread uses the fields below.
+  private final List<RecordLine> linesOfOpenFile = new ArrayList<>();
   private String name;
   private boolean hasFailed;
 
@@ -132,19 +133,19 @@ final class RecordArchive {
     if (fresh.isEmpty()) {
       return;
     }
-    if (open.isEmpty()) {
+    if (linesOfOpenFile.isEmpty()) {
       name = "%s/%015d-%s".formatted(FOLDER, fresh.getFirst().atEpochMillis(), UUID.randomUUID());
     }
-    open.addAll(fresh);
+    linesOfOpenFile.addAll(fresh);
     try {
-      var json = RunJson.bytes(open);
+      var json = RunJson.bytes(linesOfOpenFile);
       var compressed = new ByteArrayOutputStream();
       try (var out = new GZIPOutputStream(compressed)) {
         out.write(json);
       }
       files.call().write(name, sealing.seal(compressed.toByteArray()).getBytes(US_ASCII));
       if (json.length >= FULL_BYTES) {
-        open.clear();
+        linesOfOpenFile.clear();
       }
       hasFailed = false;
     } catch (Exception e) {

@@ -16,7 +16,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps the {@link RunRecord} of a living master: reads what earlier masters have left, writes
+ * Keeps the {@link RunRecord} of a living master: reads the lines of earlier masters, writes
  * {@code history.jsonl} and the archive, and lends the record to the views. Thread-safe.
  */
 public final class RecordKeeper implements RunReport.Keeper {
@@ -50,7 +50,7 @@ public final class RecordKeeper implements RunReport.Keeper {
     }
   }
 
-  /** Reads something of the record, which meanwhile stays as it is. Waits for {@link #begin}. */
+  /** Applies a reader to the record, which does not change meanwhile. Waits for {@link #begin}. */
   public <T> T look(Function<RunRecord, T> reader) {
     past.join();
     synchronized (this) {

@@ -4,14 +4,14 @@ import dev.muster.master.page.Html;
 import dev.muster.master.page.Words;
 import dev.muster.protocol.run.Recovery;
 
-/** The part of a run's page that says what was lost, why, and how long each recovery took. */
+/** The part of a run's page that lists each recovery with its cause and duration. */
 final class RecoveryPart {
-  private static final int WITH_WORDS_MAX = 50; // the newest: a page is read, not searched
+  private static final int WITH_OUTPUT_MAX = 50; // only the newest show a worker's output
 
   private RecoveryPart() {}
 
-  /** Empty when there was none. */
-  static String part(RunRecord record, RunView view, LostWorkerOutput words) {
+  /** Returns the markup; empty if the run has had no recovery. */
+  static String part(RunRecord record, RunView view, LostWorkerOutput lostOutput) {
     if (view.recoveries().isEmpty()) {
       return "";
     }
@@ -42,8 +42,8 @@ final class RecoveryPart {
           Words.milliseconds(r.regroupMs()),
           Words.milliseconds(r.stateMs()),
           Words.milliseconds(r.firstStepMs()));
-      if (drawn++ < WITH_WORDS_MAX) {
-        words.of(record.lost(r.generation()), page);
+      if (drawn++ < WITH_OUTPUT_MAX) {
+        lostOutput.of(record.lost(r.generation()), page);
       }
       page.raw("</li>");
     }

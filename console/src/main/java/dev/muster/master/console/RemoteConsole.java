@@ -34,7 +34,7 @@ public final class RemoteConsole implements AutoCloseable {
 
   private final RunFolder folder;
   private final SSLServerSocket server;
-  private final Semaphore places = new Semaphore(CONNECTIONS_MAX);
+  private final Semaphore freeConnections = new Semaphore(CONNECTIONS_MAX);
 
   private RemoteConsole(RunFolder folder, SSLServerSocket server) {
     this.folder = folder;
@@ -42,7 +42,7 @@ public final class RemoteConsole implements AutoCloseable {
   }
 
   /**
-   * Listens on a free port until closed, and writes where to {@link RunFolder#remoteConsole}.
+   * Listens on a free port until closed, and writes the address to {@link RunFolder#remoteConsole}.
    *
    * @param advertised turns the port into the IP:PORT that other hosts use
    */
@@ -63,7 +63,7 @@ public final class RemoteConsole implements AutoCloseable {
     return console;
   }
 
-  /** Returns who certifies both ends. A run that no host can join has only its secret for that. */
+  /** Returns the CA of both ends. A run that no host can join derives the CA from its secret. */
   public static Authority authority(RunFolder folder) throws IOException {
     return Authority.of(
         Files.exists(folder.authority())
@@ -73,12 +73,12 @@ public final class RemoteConsole implements AutoCloseable {
 
   private void accept() {
     while (!server.isClosed()) {
-      places.acquireUninterruptibly();
+      freeConnections.acquireUninterruptibly();
       try {
         var socket = (SSLSocket) server.accept();
         Thread.ofVirtual().start(() -> serve(socket));
       } catch (IOException closedOrOutOfFiles) {
-        places.release();
+        freeConnections.release();
         LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(100));
       }
     }
@@ -101,7 +101,7 @@ public final class RemoteConsole implements AutoCloseable {
     } catch (IOException e) {
       LOG.debug("request not served: peer={} cause={}", socket.getInetAddress(), e.toString());
     } finally {
-      places.release();
+      freeConnections.release();
     }
   }
 

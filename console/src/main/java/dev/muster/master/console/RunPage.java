@@ -26,7 +26,7 @@ import java.util.Map;
 import java.util.stream.Collectors;
 
 /**
- * The page of a run, part by part: as {@code report.html} when it has ended, and while it goes on.
+ * The page of a run, part by part: as {@code report.html} when the run has ended, and as the dashboard before.
  * Every heading is a finding.
  */
 public final class RunPage {
@@ -39,29 +39,29 @@ public final class RunPage {
   private final RunRecord record;
   private final RunView view;
   private final boolean acts;
-  private final PageFragmentCache kept;
+  private final PageFragmentCache cache;
   private final LostWorkerOutput words;
 
   private RunPage(
       RunRecord record,
       RunView view,
       boolean acts,
-      PageFragmentCache kept,
+      PageFragmentCache cache,
       LostWorkerOutput words) {
     this.record = record;
     this.view = view;
     this.acts = acts;
-    this.kept = kept;
+    this.cache = cache;
     this.words = words;
   }
 
   /**
    * Returns the page of a live run, for a reader who can act on the run.
    *
-   * @param kept the fragments cached from the previous page
+   * @param cache the fragments cached from the previous page
    */
-  static RunPage living(RunRecord record, RunView view, PageFragmentCache kept) {
-    return new RunPage(record, view, true, kept, LostWorkerOutput.ASKED_FOR);
+  static RunPage living(RunRecord record, RunView view, PageFragmentCache cache) {
+    return new RunPage(record, view, true, cache, LostWorkerOutput.ASKED_FOR);
   }
 
   /** Returns the page of a run that has ended, which needs no master any more. */
@@ -90,7 +90,7 @@ public final class RunPage {
     return view.run() + ": " + AnomalyText.state(state, AnomalyPart.of(view).inDoubt());
   }
 
-  /** Markup by the name of its part, in order. */
+  /** Returns the markup of each part by the part's name, in order. */
   Map<String, String> parts() {
     var parts = new LinkedHashMap<String, String>();
     var newest = view.events().isEmpty() ? "" : view.events().getLast();
@@ -98,22 +98,22 @@ public final class RunPage {
     var offers = acts ? Offer.ofRun(view) : List.<Offer>of();
     parts.put("now", new FirstScreen(view, words).markup(offers));
     var anomalies = AnomalyPart.of(view);
-    parts.put("anomalies", kept.part("anomalies", anomalies, anomalies::markup));
-    parts.put("loss", kept.part("loss", view.curve(), this::loss));
-    parts.put("time", kept.part("time", moment, this::goodput));
-    parts.put("timeline", kept.part("timeline", moment, this::timeline));
+    parts.put("anomalies", cache.part("anomalies", anomalies, anomalies::markup));
+    parts.put("loss", cache.part("loss", view.curve(), this::loss));
+    parts.put("time", cache.part("time", moment, this::goodput));
+    parts.put("timeline", cache.part("timeline", moment, this::timeline));
     parts.put(
         "recoveries",
-        kept.part("recoveries", view.recoveries(), () -> RecoveryPart.part(record, view, words)));
+        cache.part("recoveries", view.recoveries(), () -> RecoveryPart.part(record, view, words)));
     parts.put("predicted", predicted());
     if (isCurrent()) {
       var state = view.job() == null ? "" : view.job().state();
       parts.put(
-          "ranks", kept.part("ranks", List.of(ParticipantsView.of(view), state), this::ranks));
+          "ranks", cache.part("ranks", List.of(ParticipantsView.of(view), state), this::ranks));
       parts.put(
-          "nodes", kept.part("nodes", List.of(ParticipantsView.hosts(view), state), this::nodes));
+          "nodes", cache.part("nodes", List.of(ParticipantsView.hosts(view), state), this::nodes));
     }
-    parts.put("events", kept.part("events", newest, this::events));
+    parts.put("events", cache.part("events", newest, this::events));
     parts.values().removeIf(String::isEmpty);
     return parts;
   }
@@ -187,9 +187,9 @@ public final class RunPage {
       return "";
     }
     var page = new Html();
-    long faults = history.events().size();
+    long failures = history.events().size();
     heading(
-        faults == 0 ? "No failures" : Words.plural(faults, "failure"),
+        failures == 0 ? "No failures" : Words.plural(failures, "failure"),
         "From %s to %s.".formatted(time(view.beganEpochMillis()), time(view.updatedEpochMillis())),
         page);
     var names = record.nodes();
@@ -200,21 +200,21 @@ public final class RunPage {
     return page.toString();
   }
 
-  /** Beside what was measured, by the same names. */
+  /** Returns the table of a drill's predictions next to the measured figures. */
   private String predicted() {
-    var told = record.predicted();
-    if (told == null) {
+    var prediction = record.predicted();
+    if (prediction == null) {
       return "";
     }
     var page = new Html();
     heading(
         "Predicted and measured",
         "Drill %s, simulated with the same failures and with costs measured on this machine."
-            .formatted(told.drill()),
+            .formatted(prediction.drill()),
         page);
     page.raw("<div class=\"scroll\"><table class=\"figures\"><thead><tr><th>figure<th>predicted")
         .raw("<th>measured</tr></thead><tbody>");
-    for (var figure : told.figures()) {
+    for (var figure : prediction.figures()) {
       page.add(
           "<tr><td>{}<td>{}<td>{}</tr>",
           figure.name(),
@@ -228,7 +228,7 @@ public final class RunPage {
     return Double.isFinite(value) ? Words.digits(value) : "–";
   }
 
-  // ---- who is there
+  // ---- ranks and nodes
 
   private String ranks() {
     var job = view.job();
@@ -308,7 +308,7 @@ public final class RunPage {
           node.node(),
           node.slots(),
           node.workers(),
-          lastWord(node.beatAgeSeconds()),
+          heartbeatAge(node.beatAgeSeconds()),
           HostHealthText.lease(host),
           HostHealthText.clock(host),
           HostHealthText.memory(host),
@@ -322,8 +322,8 @@ public final class RunPage {
     return page.raw("</tbody></table></div>").toString();
   }
 
-  /** Words that stay the same while all is well, so that the page need not change. */
-  private static String lastWord(double ageSeconds) {
+  /** Returns a heartbeat's age in words that stay the same for a healthy node, to avoid redraws. */
+  private static String heartbeatAge(double ageSeconds) {
     if (!Double.isFinite(ageSeconds)) {
       return "–";
     }

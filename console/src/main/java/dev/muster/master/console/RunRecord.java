@@ -27,8 +27,8 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * The one record of a run's whole life, from what its masters tell or have told. Every view shows
- * its figures. What it keeps grows with failures, not with events or steps. One thread.
+ * The one record of a run's whole life, from the reports of all its masters. Every view shows the
+ * record's figures. Its size grows with failures, not with events or steps. Not thread-safe.
  */
 public final class RunRecord {
   private static final int EVENTS_MAX = 1000;
@@ -41,8 +41,8 @@ public final class RunRecord {
   private final String resumeCommand;
   private final LossCurve curve = new LossCurve();
   private final ArrayDeque<Event> events = new ArrayDeque<>();
-  private Progress progress; // null before the first
-  private Result result; // null while the run goes on
+  private Progress progress; // null before the first report
+  private Result result; // null until the run has ended
   private Predicted predicted; // null: there is no prediction
   private long updatedEpochMillis;
   private long highestGeneration;
@@ -95,7 +95,7 @@ public final class RunRecord {
     return result;
   }
 
-  /** As the beans show it; null before the first progress. */
+  /** Returns the job as the beans show it; null before the first progress report. */
   JobSnapshot job() {
     return progress == null ? null : figures.snapshot(progress, slotSeconds(account()));
   }
@@ -115,7 +115,7 @@ public final class RunRecord {
     return updatedEpochMillis;
   }
 
-  /** What a drill of the same failures said; null: none was played. */
+  /** Returns the prediction of a drill with the same failures; null if no drill was run. */
   Predicted predicted() {
     return predicted;
   }
@@ -124,27 +124,27 @@ public final class RunRecord {
     return figures.steppedEpochMillis();
   }
 
-  /** Where the time of the GPUs went until now. */
+  /** Returns the account of the GPUs' time so far. */
   public Account account() {
     return account.ofGpus();
   }
 
-  /** What happened when, until now. */
+  /** Returns the run's timeline so far. */
   public History history() {
     return account.history();
   }
 
-  /** From the first event until now. */
+  /** Returns the time since the first event. */
   public long elapsedNs() {
     return account.elapsedNs();
   }
 
-  /** By their numbers in the history. */
+  /** Returns the nodes' names, by their numbers in the history. */
   public List<String> nodes() {
     return account.nodes();
   }
 
-  /** How the run stands, as this master sees it. */
+  /** Returns the run's status, as this master sees it. */
   public RunView view(MasterSnapshot master) {
     var sums = account();
     return new RunView(
@@ -172,13 +172,13 @@ public final class RunRecord {
         resumeCommand);
   }
 
-  /** By the names of the classes; without those that have none. */
+  /** Returns the seconds of each class that has any, by the class's name. */
   private static Map<String, Double> slotSeconds(Account sums) {
     var seconds = new TreeMap<String, Double>();
     sums.gpuNs()
-        .forEach((some, ns) -> {
+        .forEach((timeClass, ns) -> {
           if (ns.signum() > 0) {
-            seconds.put(some.text(), seconds(ns));
+            seconds.put(timeClass.text(), seconds(ns));
           }
         });
     return Map.copyOf(seconds);

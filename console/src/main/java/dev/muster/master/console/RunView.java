@@ -11,23 +11,23 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * How a run stands: what its page, {@code muster top} and its metrics show, under one name each.
- * Those that {@code muster status --json} has as well are called the same and mean the same.
+ * A run's status: the figures of its dashboard, {@code muster top} and its metrics, each under one
+ * name. Figures that {@code muster status --json} also has keep their name and meaning there.
  *
- * @param master HOST:PORT of its agent link, empty when it is gone
- * @param hosts what those of the nodes say of themselves
- * @param job null before the master has published one
- * @param result null while the run goes on
- * @param beganEpochMillis when its first event was written
- * @param updatedEpochMillis the time of its newest event or progress report
+ * @param master HOST:PORT of the master's agent link; empty when the master is gone
+ * @param hosts the figures that the nodes report of their hosts
+ * @param job null before the master has published a job
+ * @param result null until the run has ended
+ * @param beganEpochMillis when the run's first event was written
+ * @param updatedEpochMillis the time of the newest event or progress report
  * @param slotSeconds slot time per class that has any, by class name; a slot is a place for one
- *     worker, and that of a spare without a GPU is left out
- * @param allocatedSlotSeconds the sum of them
- * @param recoveries the newest, oldest first
- * @param events the newest, oldest first
- * @param rankTimes what a step of each rank goes on, of those that say so, in rank order
+ *     worker, and the slot of a spare without a GPU is left out
+ * @param allocatedSlotSeconds the sum of {@code slotSeconds}
+ * @param recoveries the newest recoveries, oldest first
+ * @param events the newest events, oldest first
+ * @param rankTimes the step time by activity of each rank that reports it, in rank order
  * @param curve training loss by step, thinned out evenly
- * @param masters empty if the run has only one
+ * @param masters empty if the run has only one master
  * @param goodput the productive share of the slot time
  * @param checkpointPlace a folder or a URI
  * @param resumeCommand continues the run after its end

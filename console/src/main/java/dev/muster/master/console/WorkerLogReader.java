@@ -28,7 +28,7 @@ record WorkerLogReader(Operator operator) {
     return read(worker.get(), asked.group(2).equals("stderr"), Long.parseLong(asked.group(3)));
   }
 
-  /** Returns a piece from this byte on; a negative place counts from the end. */
+  /** Returns a piece from this byte on; a negative offset counts from the end. */
   byte[] read(WorkerId worker, boolean errors, long from) throws IOException {
     try {
       return operator

@@ -23,7 +23,7 @@ public final class EventText {
 
   private EventText() {}
 
-  /** One sentence, without the time. */
+  /** Returns an event as one sentence, without the time. */
   public static String of(Event event) {
     return switch (event.topic()) {
       case "job.detail" -> detail(event.text());
@@ -45,7 +45,7 @@ public final class EventText {
     };
   }
 
-  /** What the job is doing, from the text of a {@link JobDetail}. */
+  /** Describes what the job is doing, from the text of a {@link JobDetail}. */
   public static String detail(String text) {
     var waiting = WAITING.matcher(text);
     if (!waiting.matches()) {
@@ -69,7 +69,7 @@ public final class EventText {
     return String.join("; ", clauses);
   }
 
-  /** How many workers train, from which step, and where their state came from. */
+  /** Describes how many workers train, from which step, and where their state came from. */
   public static String group(GroupFormed group) {
     var workers = Words.plural(group.workers(), "worker");
     if (group.reason().equals(GroupFormed.ADOPTED)) {
@@ -107,7 +107,7 @@ public final class EventText {
     };
   }
 
-  /** How many ranks a {@code generation.formed} event lists. */
+  /** Returns how many ranks a {@code generation.formed} event lists. */
   public static int members(Event event) {
     return event.fields().get("members") instanceof List<?> members ? members.size() : 0;
   }

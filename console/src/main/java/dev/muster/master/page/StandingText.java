@@ -5,7 +5,7 @@ import dev.muster.protocol.run.Outlook;
 import dev.muster.protocol.run.Standing;
 import java.util.Locale;
 
-/** How a run stands, in the words of all views. Pure. */
+/** A run's status, in the words that all views use. Pure. */
 public final class StandingText {
   private StandingText() {}
 
@@ -29,7 +29,7 @@ public final class StandingText {
     return seconds < 0.5 ? "0 s" : Words.duration(1e9 * Math.rint(seconds));
   }
 
-  /** Returns the newest loss, with its age if no later one is about to come. */
+  /** Returns the newest loss, with its age if training is interrupted. */
   public static String loss(Standing now) {
     if (now.notFiniteSince() > 0) {
       return "not finite since step " + now.notFiniteSince();

@@ -12,7 +12,7 @@ final class CalmProgress {
   private long changedNs;
   private long writtenNs;
 
-  /** Returns whether this snapshot is to be written. */
+  /** Returns whether this report is to be written. */
   boolean isDue(Progress next, long nowNs) {
     if (next.state() != RunState.RUNNING || hasNews(next)) {
       changedNs = nowNs;

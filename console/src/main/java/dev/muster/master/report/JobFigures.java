@@ -10,8 +10,8 @@ import java.util.Map;
 import java.util.stream.Stream;
 
 /**
- * What operators read of a job: its newest progress, and what that does not hold, taken from its
- * events. One thread.
+ * The figures that operators read of a job: its newest progress report, completed from its events.
+ * Not thread-safe.
  */
 public final class JobFigures {
   private final JobSpec job;
@@ -26,7 +26,7 @@ public final class JobFigures {
     this.incidents = new Incidents(job.restartLimit());
   }
 
-  /** In their order. */
+  /** Takes the next event. */
   public void event(Event event) {
     incidents.event(event);
     recoveries.event(event);
@@ -47,7 +47,7 @@ public final class JobFigures {
     return report.recorded(nowEpochMillis, recoveries.count(), standing);
   }
 
-  /** Returns what the beans show of a report that is {@link #recorded}. */
+  /** Returns the beans' view of a report that {@link #recorded} has returned. */
   public JobSnapshot snapshot(Progress progress, Map<String, Double> slotSeconds) {
     var workers =
         Stream.concat(progress.ranks().stream(), progress.spareWorkers().stream())
@@ -75,12 +75,12 @@ public final class JobFigures {
     return recoveries;
   }
 
-  /** Returns when the newest step was heard of; 0 before the first. */
+  /** Returns when the newest step was reported; 0 before the first step. */
   public long steppedEpochMillis() {
     return presence.steppedEpochMillis();
   }
 
-  /** Members make progress together; a spare has nothing to make it with. */
+  /** Members make progress together; a spare makes none. */
   private JobSnapshot.WorkerSnapshot worker(Progress.Rank rank) {
     var id = WorkerId.parse(rank.worker());
     boolean member = rank.rank() >= 0;

@@ -8,7 +8,7 @@ import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.run.Standing;
 
-/** Decides what a run is doing now, and which step and loss are its newest. One thread. */
+/** Decides what a run is doing now, and which step and loss are its newest. Not thread-safe. */
 final class Presence {
   /** A step is overdue after this time, and after this many usual steps. */
   private static final double OVERDUE_SECONDS = 5;
@@ -18,7 +18,7 @@ final class Presence {
   /** Without a pace, only a wait this long stands out. */
   private static final double FIRST_OVERDUE_SECONDS = 60;
 
-  /** A loss from a GPU arrives late, so one that is finite may be from before that many steps. */
+  /** A loss from a GPU arrives late, so a finite loss may be up to this many steps old. */
   private static final long LATE_STEPS = 8;
 
   private final Pace pace = new Pace();
@@ -28,7 +28,7 @@ final class Presence {
   private long steppedEpochMillis; // 0: no step is known
   private long reportedStep; // by the newest group, also before its first step
   private boolean awaitsFirstStep;
-  private boolean isThrough;
+  private boolean hasFinishedSteps;
   private double loss = Double.NaN;
   private long notFiniteSince; // 0: the loss is finite, or unknown
   private long notFiniteAt;
@@ -37,7 +37,7 @@ final class Presence {
     switch (event.topic()) {
       case "generation.formed", Event.RESUMED -> {
         awaitsFirstStep = true;
-        isThrough = false;
+        hasFinishedSteps = false;
         reportedStep = 0;
       }
       case GroupStepped.TOPIC -> {
@@ -52,7 +52,7 @@ final class Presence {
         notFiniteSince = since > 0 && notFiniteSince > 0 ? Math.min(since, notFiniteSince) : since;
         notFiniteAt = event.number("step", 0);
       }
-      default -> isThrough |= Doing.FINISHING.in(event);
+      default -> hasFinishedSteps |= Doing.FINISHING.in(event);
     }
   }
 
@@ -138,7 +138,7 @@ final class Presence {
     if (state != RunState.RUNNING || awaitsFirstStep && step > 0) {
       return report.outlook().recovers() ? Condition.RECOVERING : Condition.STARTING;
     }
-    if (isThrough) {
+    if (hasFinishedSteps) {
       return Condition.ENDING;
     }
     if (step == 0) {

@@ -8,24 +8,24 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 
-/** The recoveries of a run's whole life, with their causes, from its events. One thread. */
+/** The recoveries of a run's whole life, with their causes, from its events. Not thread-safe. */
 public final class RecoveryLog {
-  /** The topic with which a master tells that an operator has a worker killed. */
+  /** The topic of the event that an operator has had a worker killed. */
   public static final String REPLACING = "worker.replacing";
 
   private final List<Recovery> done = new ArrayList<>();
   private final Map<Long, String> lostWorkers = new HashMap<>(); // by the recovery's generation
-  private Event restart; // of a script, which no step has followed; null: none
-  private Event firstLoss; // of a rank since a group has trained; null: none
-  private Event request; // of an operator, since then; null: none
-  private String endOfGroup = ""; // the first since then
+  private Event restart; // a script's restart that no step has followed; null: none
+  private Event firstLoss; // the first lost rank since a group has trained; null: none
+  private Event request; // an operator's request since a group has trained; null: none
+  private String endOfGroup = ""; // why the last group that trained has ended
 
   void event(Event event) {
     switch (event.topic()) {
       case REPLACING -> request = event;
       case "worker.exited", "worker.hung", "worker.late" -> {
         if (firstLoss == null && event.number("rank", -1) >= 0) {
-          firstLoss = event; // the others follow from it
+          firstLoss = event; // later losses follow from the first
         }
       }
       case "generation.revoked" -> {
@@ -108,7 +108,7 @@ public final class RecoveryLog {
     return List.copyOf(done);
   }
 
-  /** Returns at most so many of the newest recoveries, the oldest first. */
+  /** Returns at most {@code most} of the newest recoveries, the oldest first. */
   public List<Recovery> newest(int most) {
     return List.copyOf(done.subList(Math.max(0, done.size() - most), done.size()));
   }
@@ -117,7 +117,7 @@ public final class RecoveryLog {
     return done.size();
   }
 
-  /** Returns null before the first. */
+  /** Returns the last recovery; null before the first. */
   Recovery last() {
     return done.isEmpty() ? null : done.getLast();
   }

@@ -7,15 +7,15 @@ import dev.muster.protocol.run.Recovery;
 
 /**
  * Counts the committed steps that a run has rolled back: in recoveries, at planned changes of its
- * group, and between two of its commands. One thread.
+ * group, and between two of its commands. Not thread-safe.
  */
 final class RedoneSteps {
   private long counted;
   private int uncounted;
-  private long reached; // by the newest group that has made a step
-  private boolean hasEnded; // in order, so that the last step is known
-  private boolean mayBeFurther; // than reached, because all processes were killed
-  private long newest; // of the newest group, and included in the sum
+  private long reached; // the furthest step of the newest group that has made a step
+  private boolean hasEnded; // the job ended cleanly, so that its last step is known
+  private boolean mayBeFurther; // all processes were killed, perhaps beyond the reached step
+  private long newest; // the steps that the newest group redoes, included in the sum
 
   void event(Event event) {
     switch (event.topic()) {
@@ -42,7 +42,7 @@ final class RedoneSteps {
     reached = Math.max(reached, step);
   }
 
-  /** A recovery has the last word of the ranks, which the samples may lack. */
+  /** Replaces the newest group's count. A recovery knows the ranks' last step, unlike a sample. */
   private void replaceNewest(long steps) {
     counted += Math.max(0, steps) - Math.max(0, newest);
     uncounted += (steps < 0 ? 1 : 0) - (newest < 0 ? 1 : 0);

@@ -14,8 +14,8 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /**
- * Notices that the run folder or a part of it was deleted or renamed, and recreates what the run
- * needs to continue. One thread.
+ * Notices that the run folder or a part of it was deleted or renamed, and recreates the files that
+ * the run needs to continue. Not thread-safe.
  */
 final class RunFolderRepair {
   private final RunFolder folder;
@@ -23,7 +23,7 @@ final class RunFolderRepair {
   private final FileCopies addresses;
   private final Path journal;
   private final Set<Path> seen = new LinkedHashSet<>();
-  private Object eventsKey; // this process holds that file open
+  private Object eventsKey; // the inode of events.jsonl, which this process holds open
 
   RunFolderRepair(RunFolder folder) {
     this.folder = folder;
@@ -33,7 +33,7 @@ final class RunFolderRepair {
     remember();
   }
 
-  /** Notes what exists now. */
+  /** Notes which files exist. */
   void remember() {
     copies.refresh();
     addresses.refresh();
@@ -50,7 +50,7 @@ final class RunFolderRepair {
     key(folder.events()).ifPresent(key -> eventsKey = key);
   }
 
-  /** What existed and does not now. */
+  /** Returns the files that have vanished since they were noted. */
   List<Path> missing() {
     var missing = new ArrayList<>(seen.stream().filter(Files::notExists).toList());
     missing.addAll(copies.missing());
@@ -99,7 +99,7 @@ final class RunFolderRepair {
   /**
    * Recreates the folders and the small files.
    *
-   * @param missing as {@link #missing} found it
+   * @param missing the result of {@link #missing}
    * @return the message for the user
    */
   String restore(List<Path> missing) throws IOException {

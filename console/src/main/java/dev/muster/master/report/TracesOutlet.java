@@ -14,8 +14,8 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Tells a collector of each recovery as a trace, with a span for each of its phases: OTLP over
- * HTTP. A collector that is away or refuses loses traces, and the run nothing.
+ * Sends each recovery to a collector as a trace, with a span for each phase, by OTLP over HTTP. If
+ * the collector is down or refuses, traces are lost and the run is not affected.
  */
 public final class TracesOutlet implements RunReport.Outlet {
   /** Fields of the event, in the order in which they follow each other. */
@@ -84,15 +84,15 @@ public final class TracesOutlet implements RunReport.Outlet {
 
   @Override
   public void progress(Progress progress) {
-    // metrics tell it
+    // The metrics cover progress.
   }
 
   @Override
   public void result(Result result) {
-    // likewise
+    // The metrics cover the result.
   }
 
-  /** What is on its way may still arrive. */
+  /** Traces that are being sent may still arrive. */
   @Override
   public void close() {
     traces.shutdown();

@@ -1,4 +1,4 @@
-// The page of a living run: asks its master for the parts of the page and puts in what has changed.
+// The dashboard of a live run: asks the master for the page's parts, and replaces the parts that have changed.
 "use strict";
 const EVERY_MS = 1000;
 const PATIENCE_MS = 4000;
@@ -30,9 +30,9 @@ async function ask(path, body, patienceMs = 20000) {
   return answer.json();
 }
 
-const NEWER = 50; // of a list with the newest on top, so many at once are known as such
-const OURS = ["open"]; // what the reader has set
-const ROWS = /(?<=<\/(?:li|tr)>)/; // their ends
+const NEWER = 50; // up to this many new rows at the top of a list are recognized as prepended
+const OURS = ["open"]; // attributes that the reader sets, and that an update keeps
+const ROWS = /(?<=<\/(?:li|tr)>)/; // splits markup at the ends of rows
 const KEPT = "data-kept";
 const isKept = (node) => node.nodeType === Node.ELEMENT_NODE && node.hasAttribute(KEPT);
 const shown = {}; // the rows of each part, as text
@@ -46,12 +46,12 @@ function abridge(id, markup) {
     const tag = row === before[i] && /^<(li|tr)\b/.exec(row);
     return tag && row.indexOf(tag[0], 1) < 0 ? `${tag[0]} ${KEPT}></${tag[1]}>` : row;
   });
-  // Else all have moved down, and rows that look alike are not the same.
+  // If the list has grown or all its top rows differ, the rows have moved down, and stubs would keep the wrong rows.
   const inPlace = rows.length === before.length && short.slice(0, NEWER).some((row, i) => row !== rows[i]);
   return inPlace ? short.join("") : markup;
 }
 
-// Changes only what differs: large lists stay quick, and what is open, chosen or scrolled stays so.
+// Changes only the nodes that differ: large lists stay quick, and open details, selections and scroll positions stay.
 function renew(old, fresh) {
   const there = [...old.childNodes];
   const nodes = [...fresh.childNodes];
@@ -85,7 +85,7 @@ function put(id, markup) {
     delete shown[id];
   }
   const fresh = document.createElement("template");
-  fresh.innerHTML = abridge(id, markup); // made by the master, which escapes what is not its own
+  fresh.innerHTML = abridge(id, markup); // made by the master, which escapes all foreign text
   renew(section, fresh.content);
   return section;
 }
@@ -98,7 +98,7 @@ function find() {
 }
 
 let generation = 0;
-let marks = {}; // of the parts that are shown
+let marks = {}; // the fingerprints of the parts that are shown
 let heardAt = 0; // when the master last answered
 let ended = false;
 
