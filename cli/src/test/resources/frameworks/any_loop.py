@@ -142,7 +142,7 @@ def counts(model, optimizer, data):
 
 
 def two_optimizers(model, optimizer, data):
-    """The second updates less often, and an object holds a result of the step before."""
+    """The second optimizer updates less often, and an object holds a result of the step before."""
     gain, holder = torch.nn.Parameter(torch.ones(8)), Meter()
     slower, holder.last = torch.optim.SGD([gain], 0.1), torch.zeros(4, 8)
     for step in resumable(range(1, STEPS + 1)):

@@ -31,7 +31,7 @@ def in_tensorboard(tag: str) -> list[list[tuple[int, float]]]:
 
 
 def in_mlflow(key: str) -> list[tuple[str, list[tuple[int, float]]]]:
-    """With the status of each run."""
+    """Also returns the status of each run."""
     import mlflow
 
     client = mlflow.MlflowClient()
@@ -41,7 +41,7 @@ def in_mlflow(key: str) -> list[tuple[str, list[tuple[int, float]]]]:
 
 
 def in_wandb(key: str) -> list[list[tuple[int, float]]]:
-    """With W&B's own steps."""
+    """Returns the points by W&B's own steps."""
     runs: dict[str, list[tuple[int, float]]] = {}
     for file in sorted(Path().glob("wandb/offline-run-*/run-*.wandb"), key=lambda file: file.stat().st_mtime_ns):
         runs.setdefault(file.name, []).extend((row["_step"], round(row[key], 5)) for row in _rows(file.read_bytes()) if key in row)

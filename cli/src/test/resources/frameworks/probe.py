@@ -25,7 +25,7 @@ def _module(name: str) -> Any:
 
 
 def append(file: str, *words: object) -> None:
-    """Natively, because Muster drops what a spare appends."""
+    """Appends through the C library, because Muster drops what a spare appends."""
     descriptor = UNSEEN["open"](file.encode(), os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644)
     os.write(descriptor, (" ".join(map(str, words)) + "\n").encode())
     os.close(descriptor)
@@ -36,7 +36,7 @@ def _rank() -> str:
 
 
 def _has_spare() -> bool:
-    """If spares run the script ahead, one that has done so."""
+    """Whether a spare is ready. If spares run the script ahead, only a spare that has done so counts."""
     try:
         progress = json.loads(Path("runs", os.environ["MUSTER_RUN_ID"], "progress.json").read_text())
     except OSError:
@@ -71,7 +71,7 @@ def mark(point: str) -> None:
 
 
 def stateless(hook: Any) -> Any:
-    """For a step hook that only calls `mark`. Under torchrun a script has no Muster."""
+    """Declares a step hook that only calls `mark` as stateless. Under torchrun a script has no Muster."""
     return _module("muster").stateless(hook) if "muster" in sys.modules else hook
 
 

@@ -33,14 +33,14 @@ generations = []
 
 
 def use_first_group(*_):
-    """As an object that has kept a process group of this process."""
+    """Behaves as an object that has kept a process group of this process."""
     generations.append(os.environ.copy()["TORCHELASTIC_RESTART_COUNT"])
     if generations[0] == "0" != generations[-1]:
         raise RuntimeError("Connection closed by peer")
 
 
 def refuse_connections(count):
-    """As a firewall that blocks this process for a while."""
+    """Behaves as a firewall that blocks this process for a while."""
     connect, refusals = socket.create_connection, iter(range(count))
 
     def create_connection(*args):

@@ -33,7 +33,7 @@ def train() -> None:
 def save(stalls: bool = False) -> None:
     train()
     if stalls:
-        os.listdir("out")  # waits for the save before
+        os.listdir("out")  # waits for the previous save
         storage.clear()
     dcp.save(state, checkpoint_id=f"out/step-{state['step']}")
     if RANK == 0:
@@ -75,7 +75,7 @@ elif START == 2:
     assert found == ["step-1", "step-2"]
     own = Path(f"out/step-2/__{RANK}_0.distcp")
     own.rename(f"hidden-{RANK}")
-    dcp.load({"weights": state["weights"]}, checkpoint_id="out/step-2")  # only memory has it
+    dcp.load({"weights": state["weights"]}, checkpoint_id="out/step-2")  # only memory has this checkpoint
     Path(f"hidden-{RANK}").rename(own)
     load(LATEST.read_text(), 2)
     if RANK == 1:

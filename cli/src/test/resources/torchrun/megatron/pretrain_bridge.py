@@ -32,7 +32,7 @@ FUSIONS = (
 
 
 class Watcher(Callback):
-    """Only Bridge refers to it. Its generator and the shared `user_state` are in no checkpoint of Bridge."""
+    """Only Bridge refers to this callback. Its generator and the shared `user_state` are in no checkpoint of Bridge."""
 
     def __init__(self):
         self.numbers = random.Random(0)
@@ -64,7 +64,7 @@ class Scaling(torch.nn.Module):
 
 
 def guard():
-    """Transformer Engine's packages need a real GPU, so empty ones lead to its file."""
+    """Transformer Engine's packages need a real GPU, so empty packages lead to the guard's file."""
     folder = importlib.metadata.distribution("transformer-engine").locate_file("transformer_engine")
     for name in ("", ".common", ".pytorch"):
         sys.modules.setdefault(f"engine{name}", types.ModuleType(f"engine{name}")).__path__ = [str(folder / name[1:])]

@@ -24,7 +24,7 @@ from my_recipes import CausalAttention, provide_assets
 
 STEPS = int(os.environ["STEPS"])
 dropout = 0.1
-updates = {"count": 0}  # of the recipe itself, which fades the attention in
+updates = {"count": 0}  # the recipe's own counter, which fades the attention in
 
 
 class NoisyAttention(CausalAttention):

@@ -42,7 +42,7 @@ class ConsoleCommandTest {
         .execute(arguments);
   }
 
-  /** Its master was killed, or of a version that wrote no page. */
+  /** The run's master was killed, or is of a version that wrote no page. */
   @Test
   void givenARunWithoutAPage_whenShown_thenItIsMadeOfItsEvents() throws IOException {
     Files.writeString(folder.events(), EVENTS.stripTrailing());

@@ -18,7 +18,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** What {@code muster plan} makes of {@code --model}. */
+/** How {@code muster plan} reads {@code --model}. */
 @Tag("slow")
 @Tag("gate")
 class PlanModelTest {

@@ -21,7 +21,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What {@code --resume} makes of the folder of a named run. Nothing is started. */
+/** How {@code --resume} reads the folder of a named run. Nothing is started. */
 class RecordedLineTest {
   @TempDir Path temp;
   private Path home;

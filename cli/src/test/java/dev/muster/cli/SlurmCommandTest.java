@@ -22,7 +22,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 class SlurmCommandTest {
   // With pyxis, a task sees only the folders that are mounted, starts in the image's folder, and
   // has no Slurm clients: https://github.com/NVIDIA/pyxis#usage and its issue 31. No task inherits
-  // the functions that stand for those.
+  // the functions that stand for those clients.
   private static final String SLURM =
       """
       srun() (
@@ -148,7 +148,8 @@ class SlurmCommandTest {
     assertThat(folder.resolve("j-7-a.out")).content().contains("[--name][slurm-6]", "[3]");
   }
 
-  // Without --exclusive or a number of CPUs, a task gets one: https://slurm.schedmd.com/sbatch.html
+  // Without --exclusive or a number of CPUs, a task gets one CPU:
+  // https://slurm.schedmd.com/sbatch.html
   @ParameterizedTest
   @CsvSource({
     "mem=500G, true",

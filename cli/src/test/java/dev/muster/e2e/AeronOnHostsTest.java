@@ -128,14 +128,14 @@ class AeronOnHostsTest {
     return Long.parseLong(up.sh(host, "awk '$1 == \"fast:\" { print $2 }' /proc/net/dev").strip());
   }
 
-  /** A busy machine may send a pair to TCP for a while, so a round may need to be repeated. */
+  /** A busy machine may send a pair to TCP for a while, so a round of copies may be repeated. */
   private void awaitCopiesOverAeron(String host) throws Exception {
     await(host + " is on Aeron", () -> choiceOf("a", host).contains("over aeron"));
     await(
         host + " receives copies over UDP",
         () -> {
           long before = udpBytes(host);
-          awaitRounds(2); // the first may have begun earlier
+          awaitRounds(2); // the first round of copies may have begun earlier
           return udpBytes(host) >= before + SHARD_BYTES_MIN;
         });
   }

@@ -19,7 +19,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 /**
- * What a user does with the checkpoints of one stopped run, beside the same by hand under torchrun.
+ * A user's tasks with the checkpoints of a stopped run, and the same tasks by hand under torchrun.
  * The program prints its weights after each step, and waits in step N while {@code hold-N} exists.
  */
 final class CheckpointTasks {
@@ -121,7 +121,7 @@ final class CheckpointTasks {
     return outputOf(exitCode, run(name, ranks, program));
   }
 
-  /** The history names the change, the checkpoint before it stays, and then nothing does. */
+  /** The history names the change, the checkpoint before it is kept, and prune removes the run. */
   void assertListsAndRemoves(String change) {
     assertThat(checkpoints(0, "list", ""))
         .containsPattern(" " + step + " .* complete: the (last before a change|newest)")

@@ -41,7 +41,7 @@ public final class CheckpointsGuide {
   /**
    * Prepares the reader's folder.
    *
-   * @param location of the first run's checkpoints
+   * @param location the location of the first run's checkpoints
    * @param variables as NAME=VALUE
    */
   public CheckpointsGuide(Path folder, String location, List<String> variables) throws Exception {

@@ -8,7 +8,7 @@ import java.nio.file.Path;
 final class CompiledLibrary {
   private CompiledLibrary() {}
 
-  /** Compiles it into the folder, and returns its path. */
+  /** Compiles the library into the folder, and returns its path. */
   static String of(String name, Path folder) throws Exception {
     var source = Path.of(CompiledLibrary.class.getResource("/storage/" + name + ".c").toURI());
     var library = folder.resolve(name + ".so").toString();

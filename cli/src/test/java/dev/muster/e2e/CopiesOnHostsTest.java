@@ -26,7 +26,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 @Timeout(Await.TEST_SECONDS)
 @Tag("hosts")
 class CopiesOnHostsTest {
-  /** So many that a shard is held in its rank's own buffers, as that of a real model is. */
+  /** Enough elements that a shard is held in its rank's own buffers, as that of a real model is. */
   private static final String ELEMENTS = "4300000";
 
   private static final String FLAGS =

@@ -36,7 +36,7 @@ final class FrameworkRuns {
   private List<String> libraries = List.of();
   private Map<String, String> expected; // null until torchrun has run
 
-  /** With the Python that has the frameworks. */
+  /** Uses the Python that has the frameworks. */
   FrameworkRuns(MusterRuns muster, String script, String... arguments) {
     this.muster = muster;
     command.add(SCRIPTS.resolve(script).toString());
@@ -53,18 +53,18 @@ final class FrameworkRuns {
     return Libraries.frameworks();
   }
 
-  /** With another set of {@code scripts/libraries} than today's frameworks. */
+  /** Uses another set of {@code scripts/libraries} than today's frameworks. */
   FrameworkRuns libraries(String set) {
     return environment("PYTHON_EXEC", Libraries.python(set));
   }
 
-  /** For both launchers. */
+  /** Sets a variable for both launchers. */
   FrameworkRuns environment(String name, String value) {
     environment.put(name, value);
     return this;
   }
 
-  /** With today's frameworks, since the emulator is built for their PyTorch. */
+  /** Uses emulated GPUs and today's frameworks, since the emulator is built for their PyTorch. */
   FrameworkRuns onEmulatedGpus() {
     environment.putAll(EmulatedGpus.environment());
     return libraries("frameworks");
@@ -113,7 +113,7 @@ final class FrameworkRuns {
     return this;
   }
 
-  /** Kills then wait for no spare. */
+  /** Makes the kills happen without waiting for a spare. */
   FrameworkRuns withoutSpares() {
     return flags("--spares", "0").environment("PROBE_AWAITS_SPARE", "");
   }
@@ -216,7 +216,7 @@ final class FrameworkRuns {
     return result;
   }
 
-  /** What {@code probe.done} has left under Muster, by rank. */
+  /** Returns the results that {@code probe.done} has written under Muster, by rank. */
   Map<String, String> results() {
     return results(muster.directory());
   }

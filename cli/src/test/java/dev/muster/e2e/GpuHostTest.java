@@ -96,7 +96,7 @@ class GpuHostTest {
 
   /**
    * Memory outlives its process, as gpu_memory_reclaim_timeout of nvidia-resiliency-ext expects:
-   * here until Muster says that it waits.
+   * here until Muster prints that it waits.
    */
   private String releaseLate(String mode, String... flags) throws IOException {
     var ledger = Files.createDirectory(muster.directory().resolve("ledger"));

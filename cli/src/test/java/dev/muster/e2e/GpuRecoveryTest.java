@@ -28,7 +28,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Timeout(Await.TEST_SECONDS)
 @Tag("gpus")
 class GpuRecoveryTest {
-  /** No claim of speed: it is less than the minute for which PyTorch's watchdog can sleep. */
+  /** This limit is no claim of speed: it is less than the minute for which PyTorch's watchdog can sleep. */
   private static final double WITHOUT_WATCHDOG_MS = 45_000;
 
   /** Working directory and cache of all runs, so that preload records the imports once. */
@@ -47,7 +47,7 @@ class GpuRecoveryTest {
     assertThat(result.recoveries()).isNotEmpty().allMatch(r -> r.totalMs() < WITHOUT_WATCHDOG_MS);
   }
 
-  /** The undisturbed run also records the imports for the second. */
+  /** The undisturbed run also records the imports for the second run. */
   @Test
   @Tag("gate")
   void givenForkedRanks_whenEachIsKilledInTurn_thenTheOtherKeepsItsProcess() {
@@ -80,7 +80,7 @@ class GpuRecoveryTest {
     assertThat(run.events("worker.hung")).hasSize(2);
   }
 
-  /** Its own abort has then destroyed the group. */
+  /** A rank's own abort has then destroyed the group. */
   @Test
   void givenARankWithoutMemory_whenItLeavesItsGroupFirst_thenNoProcessEnds() {
     gpus.assertDeaths(
@@ -171,7 +171,7 @@ class GpuRecoveryTest {
 
   /**
    * A fused update is skipped, and any other is held back, after an abort, a wrong gradient and
-   * both spikes. The first spike is replayed; at the second the host lets the update through.
+   * both spikes. The first spike is replayed; at the second spike the host lets the update through.
    */
   @ParameterizedTest
   @RoutineCases({1, 4})

@@ -16,7 +16,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Timeout(Await.TEST_SECONDS)
 @Tag("waits")
 class GpuWaitsTest {
-  /** In a step with a snapshot or checksums; the model has 80 parameters. */
+  /** The waits that a snapshot or checksums add to a step; the model has 80 parameters. */
   private static final int ADDED_WAITS_MAX = 20;
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();

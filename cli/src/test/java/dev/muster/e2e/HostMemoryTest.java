@@ -17,7 +17,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * What a large state takes of the host's memory, as docs/reference/saved-state.md calculates it.
+ * The host memory that a large state takes, as docs/reference/saved-state.md calculates it.
  */
 @Timeout(Await.TEST_SECONDS)
 @Tag("scripts")
@@ -129,7 +129,7 @@ class HostMemoryTest {
     }
   }
 
-  /** Below this process's own. */
+  /** Creates a cgroup below this process's own. */
   private static Path newCgroup() throws IOException {
     var own =
         Files.readAllLines(Path.of("/proc/self/cgroup")).stream()

@@ -79,7 +79,7 @@ final class LargeTrainerRuns {
     assertThat(weights(reference)).hasSize(ranks * steps);
   }
 
-  /** From the trainer's own checkpoint in Muster's working folder. */
+  /** Torchrun resumes from the trainer's own checkpoint in Muster's working folder. */
   void assertTorchrunContinuesAfter(int step, String flags) throws Exception {
     program += flags;
     assertThat(weights(torchrun(muster.directory())))
@@ -178,7 +178,7 @@ final class LargeTrainerRuns {
         .anyMatch(logged -> logged > resumes(output(run)).getLast() && logged <= step);
   }
 
-  /** Returns the step after which it has stopped. */
+  /** Returns the step after which the run has stopped. */
   private long awaitStop(MusterProcess run, int held) throws IOException {
     run.await(
         "the stop",
@@ -253,7 +253,7 @@ final class LargeTrainerRuns {
   }
 
   /**
-   * Kills the node once its snapshot has a copy. The master orders that for a step of the future.
+   * Kills the node once its snapshot has a copy. The master requests the copy for a later step.
    *
    * @param held the step in which the ranks wait
    * @return a later step, in which the next ranks wait
@@ -292,7 +292,7 @@ final class LargeTrainerRuns {
   /**
    * Nothing reaches the storage before the stop.
    *
-   * @param kills even steps up to 22; the program kills itself at the others
+   * @param kills even steps up to 22; the program kills itself at the other even steps
    */
   void assertTenKillsLostHostAndStopAreExact(String flags, int... kills) throws IOException {
     hold(27);
@@ -322,7 +322,7 @@ final class LargeTrainerRuns {
     assertContinues(output(master), stopped, second);
   }
 
-  /** For a program without dropout. */
+  /** Needs a program without dropout. */
   void assertShrinksAndGrows(double rounding) throws IOException {
     hold(9);
     var master = master(" --workers %d --min-workers %d".formatted(ranks, ranks / 2));

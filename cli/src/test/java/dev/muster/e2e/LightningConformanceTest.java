@@ -132,7 +132,7 @@ class LightningConformanceTest {
     assertThat(run.output()).contains("training resumes after step 14", "skipped the 4 batches");
   }
 
-  /** It was stopped under Lightning 2.6.6, and only its checkpoint is left. */
+  /** The stored run was stopped under Lightning 2.6.6, and only its checkpoint is left. */
   @Test
   @Tag("gate")
   void givenCheckpointOfAnEarlierRelease_whenTheLineIsRepeated_thenItEndsAsUnderTorchrun()

@@ -45,7 +45,7 @@ class MegatronLmTest {
     runs.use(libraries, Map.of("CUDA_DEVICE_MAX_CONNECTIONS", "1"), line, worldSize, steps);
   }
 
-  /** These have no checkpoints of their own. Two of the kills are within a snapshot. */
+  /** These runs have no checkpoints of Megatron's own. Two of the kills are within a snapshot. */
   @ParameterizedTest
   @RoutineCases(1)
   @CsvSource({"2, zero", "2, experts", "4, tp-pp"})
@@ -62,7 +62,7 @@ class MegatronLmTest {
     assertThat(traps).allSatisfy(trap -> assertThat(runs.file(trap)).doesNotExist());
   }
 
-  /** Only its own saves make snapshots here. Megatron without Muster resumes from one of them. */
+  /** Only Megatron's own saves make snapshots here. Megatron without Muster resumes from one of them. */
   @ParameterizedTest
   @RoutineCases(2)
   @ValueSource(strings = {"0.17", "0.21"})

@@ -27,7 +27,7 @@ final class Operations {
   private MusterProcess run;
   private int held = STEPS_BETWEEN;
 
-  /** Call it before the run starts. */
+  /** Must be created before the run starts. */
   Operations(MusterRuns muster) throws IOException {
     this.muster = muster;
     Files.createFile(holdOf(held));

@@ -8,7 +8,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** What Muster says of a script that it restarts as a whole. */
+/** The figures that Muster reports for a script that it restarts as a whole. */
 @Tag("scripts")
 @Timeout(Await.TEST_SECONDS)
 class RestartFiguresTest {

@@ -9,7 +9,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** A node rests and wakes as the autopilot asks for it, and its worker stays the same process. */
+/** A node is cordoned and uncordoned as the autopilot asks, and its worker keeps its process. */
 @Timeout(Await.TEST_SECONDS)
 @Tag("recovery")
 class RestingNodeTest {

@@ -22,7 +22,7 @@ class StoredTrainerTest {
   @RegisterExtension final MusterRuns muster = new MusterRuns();
   private final StoredScripts stored = new StoredScripts(muster);
 
-  /** It was stopped under transformers 5.18 and PyTorch 2.13, and only its checkpoints are left. */
+  /** The run was stopped under transformers 5.18 and PyTorch 2.13; only its checkpoints remain. */
   @Test
   void givenCheckpointsOfOlderLibraries_whenTheLineIsRepeated_thenItEndsWithTheRecordedResult()
       throws Exception {

@@ -95,7 +95,7 @@ class TrainedWorkTest {
     }
   }
 
-  /** Returns those of the newest start. */
+  /** Returns the steps of the newest start. */
   private List<Integer> steps() throws IOException {
     var lines = Files.readAllLines(file("steps"));
     return lines.stream().skip(stepsBefore).map(Integer::valueOf).toList();

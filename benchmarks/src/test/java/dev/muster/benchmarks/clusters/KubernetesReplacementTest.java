@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Isolated;
 
-/** Under RBAC and the restricted Pod Security level. */
+/** Replaces pods under RBAC and the restricted Pod Security level. */
 @Timeout(900)
 @Tag("replacements")
 @Isolated("a cluster that trains needs both cores")

@@ -22,7 +22,7 @@ class KubernetesScenarioTest {
   private static final List<String> ODD_WORDS =
       List.of("$(HOME)", "$$", "a \"b\" \\c: #d", "x\ny", "no", "1e3", "", "@odd.sh", "--");
 
-  /** Ends with 93 only if it got the words, and once process 1 has reaped an orphan. */
+  /** This script ends with 93 only if it got its arguments, and once process 1 has reaped an orphan. */
   private static final String ODD_SCRIPT =
       """
       [ "$(printf '[%%s]' "$@" "$WORD")" = %s ] || exit 1
@@ -40,7 +40,7 @@ class KubernetesScenarioTest {
       print("mlock:", ctypes.CDLL(None).mlock(ctypes.create_string_buffer(10**8), 10**8))
       """;
 
-  /** It has a cluster of its own, since the restricted level refuses root. */
+  /** This test has a cluster of its own, since the restricted level refuses root. */
   @Test
   void givenIpcLock_whenRankLocksMemory_thenOnlyRootMay() throws IOException {
     var workspace = Scenarios.workspace();
@@ -77,7 +77,7 @@ class KubernetesScenarioTest {
       typeTheGuide(workspace);
     }
 
-    /** Its pods remain pending, because the cluster has no GPUs. */
+    /** The guide's pods remain pending, because the cluster has no GPUs. */
     private void typeTheGuide(Workspace workspace) throws IOException {
       var guide = Files.readString(workspace.home().resolve("docs/guides/kubernetes.md"));
       var blocks = Pattern.compile("(?s)```bash\n(.*?)```").matcher(guide).results().toList();

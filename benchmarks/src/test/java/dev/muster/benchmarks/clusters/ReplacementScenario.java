@@ -26,18 +26,18 @@ abstract class ReplacementScenario {
   /** One line of {@code replaced.py}. */
   record Step(int number, int rank, int worldSize, String machine) {}
 
-  /** Starts a cluster of so many machines. */
+  /** Starts a cluster with this number of machines. */
   abstract void up(int machines) throws IOException;
 
   /** Submits the run {@code llama} with these flags of {@code muster run}, and this program. */
   abstract void submit(int nodes, String flags, String program) throws IOException;
 
-  /** Allows the user only so many nodes at a time, and returns the scheduler's words for that. */
+  /** Limits the user's nodes, and returns the scheduler's message for that limit. */
   abstract String limitNodes(int most) throws IOException;
 
   abstract void powerOff(String machine) throws IOException;
 
-  /** Returns what all nodes have printed. */
+  /** Returns the output of all nodes. */
   abstract String output() throws IOException;
 
   /** Returns how many requests of the run the scheduler has that are not on hold. */
@@ -51,7 +51,7 @@ abstract class ReplacementScenario {
 
   abstract void stop() throws IOException;
 
-  /** Returns what still waits or runs for the run, apart from anything on these dead machines. */
+  /** Returns the run's jobs or pods that still wait or run, except on these dead machines. */
   abstract String leftBehind(List<String> dead) throws IOException;
 
   abstract void down() throws IOException;
@@ -82,7 +82,7 @@ abstract class ReplacementScenario {
         .toList();
   }
 
-  /** Returns the machines of the next ten steps that have so many ranks, and none of these. */
+  /** Returns the machines of the next ten steps at this world size without these machines. */
   List<String> awaitTraining(int worldSize, String... without) throws IOException {
     int before = steps().size();
     Wait.Poll<Optional<List<String>>> machines =

@@ -23,7 +23,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Real runs of each set-up that resumes from memory, beside an undisturbed one under torchrun. */
+/** Real runs of each set-up that resumes from memory, and an undisturbed run under torchrun. */
 @Timeout(600)
 @Tag("resumes")
 class ResumeComparisonTest {

@@ -173,7 +173,7 @@ class FolderPlaceTest {
     assertThat(run.get()).isZero();
   }
 
-  /** A pager that nobody pages, Ctrl-S. */
+  /** The console is blocked, as by a pager or Ctrl-S. */
   @Test
   void givenAConsoleThatStandsStill_whenCtrlC_thenTheRunIsStoppedAllTheSame() throws Exception {
     var never = new CountDownLatch(1);

@@ -22,7 +22,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Masters are stand-ins of a few lines of shell. */
 @Timeout(60)
 class MasterPlaceTest {
-  /** Says where it is, as a master that has begun. */
+  /** Writes its address, as a master does that has started. */
   private static final String BEGINS =
       "echo '{\"pid\":'$$',\"host\":\"a\",\"port\":1}' >master.json; echo >>starts; ";
 

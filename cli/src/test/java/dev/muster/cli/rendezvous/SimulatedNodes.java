@@ -23,7 +23,7 @@ import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * Real participants over storage in memory, under virtual time. In each tick the nodes act in a
- * random order, and a proposal is written some ticks after the look that led to it.
+ * random order, and a proposal is written some ticks after the poll that led to it.
  */
 final class SimulatedNodes {
   private static final long TICK_NS = 100_000_000L;
@@ -47,7 +47,7 @@ final class SimulatedNodes {
   /** One process. Its clock has an offset of its own. */
   final class Node {
     final Applicant own;
-    Probe.Kind unanswered; // how probes of it end; null: it answers
+    Probe.Kind unanswered; // how probes of this node end; null: the node answers
     boolean running = true;
     long pausedUntil;
     Outcome outcome;
@@ -99,7 +99,7 @@ final class SimulatedNodes {
       pausedUntil = tick + seconds * 10L;
     }
 
-    /** Its master ends the run. */
+    /** The node's master ends the run. */
     void finish(RunState state, int exitCode, int resultCode) {
       var result =
           RunFixtures.calmResult(
@@ -153,7 +153,7 @@ final class SimulatedNodes {
       }
     }
 
-    /** A seat changes hands only among three, and never while its holder answers. */
+    /** A seat changes hands only in a round with three seats, and never while its holder answers. */
     private void requireOnlyHolder() {
       var former = seat().isEmpty() ? null : seated.put(round() + seat(), this);
       if (former != null) {

@@ -21,7 +21,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** On what a real run of 3 workers on 4 slots has told, in which two workers were killed. */
+/** Uses the reports of a real run of 3 workers on 4 slots, in which two workers were killed. */
 class RunAccountTest {
   private static final long MS = 1_000_000L;
   private static final int SLOTS = 4;
@@ -143,7 +143,7 @@ class RunAccountTest {
     assertThat(account.of(TimeClass.PRODUCTIVE)).isEqualTo(BigInteger.valueOf(10_000 * MS));
   }
 
-  /** The page of a living run asks again and again. */
+  /** The dashboard of a live run asks for the account repeatedly. */
   @Test
   void givenEachPartOfARun_whenItIsAsked_thenNoNanosecondIsMissingAndNothingChanges() {
     var account = new RunAccount();

@@ -79,7 +79,7 @@ class ConsoleTest {
     outlet.event(event("node.registered", "node n0", Map.of("node", "n0", "slots", 2)));
     outlet.event(event("job.detail", EVIL, Map.of("doing", "waiting")));
     outlet.progress(progress(RunState.RUNNING));
-    assertThat(outlet.newest()).isNotNull(); // after what was asked for before
+    assertThat(outlet.newest()).isNotNull(); // waits for the outlet's earlier tasks
     where = RunFiles.read(folder.console(), ConsoleFile.class).orElseThrow();
   }
 
@@ -129,7 +129,7 @@ class ConsoleTest {
     assertThat(folder.console()).as("nobody looks for a master that is gone").doesNotExist();
   }
 
-  /** As it goes over the wire, so that any header can be tried. */
+  /** Sends a raw request, so that any header can be tried. */
   private String ask(String method, String path, String body, String... headers)
       throws IOException {
     try (var socket = new Socket(InetAddress.getLoopbackAddress(), where.port())) {

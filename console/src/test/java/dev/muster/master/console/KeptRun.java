@@ -10,7 +10,7 @@ import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFolder;
 import java.util.function.Supplier;
 
-/** A record and its console, which hear a master's reports on the test's thread and clock. */
+/** A record and its console, which get a master's reports on the test's thread and clock. */
 final class KeptRun {
   private final RecordKeeper keeper;
   private final ConsoleOutlet outlet;

@@ -55,7 +55,7 @@ class RunFolderOutletTest {
     assertThat(step(folder)).as("a master that leaves").isEqualTo(8);
   }
 
-  /** As on a disk that has room for the smaller file only. */
+  /** Behaves as a disk that has room for the smaller file only. */
   @Test
   void givenProgressThatCannotBeWritten_whenTheRunEnds_thenItsResultIs() throws Exception {
     var folder = RunFolder.create(root.resolve("run"));

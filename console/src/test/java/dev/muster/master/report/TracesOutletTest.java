@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 class TracesOutletTest {
   private static final long AT_MILLIS = 1_790_000_000_000L;
 
-  /** A collector of our own, on this machine. */
+  /** The test runs its own collector on this machine. */
   @Test
   void givenACollector_whenTrainingGoesOn_thenItGetsATraceWhosePhasesFollowEachOther()
       throws Exception {
