@@ -15,8 +15,8 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * Makes node agents the hosts of islands: it renews their leases, gives each a place, and has it
- * start a worker process for each device.
+ * Makes node agents the hosts of islands: the roster renews their leases, gives each agent a place,
+ * and has the agent start a worker process for each device.
  *
  * <pre>
  *   an agent registers                       it takes a vacant place, and starts new devices
@@ -82,10 +82,10 @@ public final class HostRoster implements Core<HostRoster.Event> {
     final NodeId node;
     final int slots;
     final List<String> domains;
-    final TreeMap<WorkerId, String> devices = new TreeMap<>(); // null until it is ready
+    final TreeMap<WorkerId, String> devices = new TreeMap<>(); // null until a device is ready
     long heardNs;
     int failedStarts;
-    Place place; // null: it has none
+    Place place; // null: the agent has no place
     boolean isUp;
 
     Agent(ToMaster.Register register, long nowNs) {
@@ -135,7 +135,7 @@ public final class HostRoster implements Core<HostRoster.Event> {
     }
   }
 
-  /** Orders may have been lost with its former link, so its devices start afresh. */
+  /** Commands may have been lost with the agent's former link, so its devices start again. */
   private void registered(ToMaster.Register register, Effects<Event> fx) {
     var former = agents.get(register.node());
     if (former != null) {
@@ -180,7 +180,7 @@ public final class HostRoster implements Core<HostRoster.Event> {
     }
   }
 
-  /** A late tick shows that the controller has stood still, which is no agent's silence. */
+  /** A late tick shows that the controller has stalled, which counts as no agent's silence. */
   private void tick(Effects<Event> fx) {
     boolean hasStalled = tickedNs != Long.MIN_VALUE && fx.nowNs() - tickedNs > 3 * HEARTBEAT_NS;
     tickedNs = fx.nowNs();

@@ -29,7 +29,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Moves large values between the program folders of different hosts, over Aeron where UDP gets
- * through and otherwise over TCP. Any thread.
+ * through and otherwise over TCP. Thread-safe.
  */
 public final class ValueTransfers implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(ValueTransfers.class);
@@ -49,7 +49,7 @@ public final class ValueTransfers implements AutoCloseable {
     this.server = transport.serve(listen, (BulkHandler.Giving) this::offer);
   }
 
-  /** Returns the port on which it serves. */
+  /** Returns the port on which the values are served. */
   public int port() {
     return server.address().getPort();
   }

@@ -24,8 +24,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The part of a node agent that hosts gangs for a {@link Controller}. It takes nothing of the host
- * until a controller asks. Any thread.
+ * The part of a node agent that hosts gangs for a {@link Controller}. It uses no resources of the
+ * host until a controller opens a session. Thread-safe.
  */
 public final class AgentGangs implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(AgentGangs.class);
@@ -36,7 +36,7 @@ public final class AgentGangs implements AutoCloseable {
   private final BiConsumer<WorkerId, ToWorker> workers;
   private final ExecutorService thread =
       Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("gangs").factory());
-  private SharedFolder folder; // null, as the next two, unless this agent is a host
+  private SharedFolder folder; // null, like the next two fields, without a session
   private ValueTransfers transfers;
   private DeviceDispatcher dispatcher;
 
@@ -99,14 +99,14 @@ public final class AgentGangs implements AutoCloseable {
     var listen = new InetSocketAddress(reachedAt.getAddress(), 0);
     transfers = new ValueTransfers(transport, listen, folder.path());
     var address = reachedAt.getAddress().getHostAddress() + ":" + transfers.port();
-    var own = transfers;
+    var ofSession = transfers;
     var ports =
-        new DeviceDispatcher.Ports(this::send, workers, task -> later(own, task), transfers);
+        new DeviceDispatcher.Ports(this::send, workers, task -> later(ofSession, task), transfers);
     dispatcher = new DeviceDispatcher(open, address, folder.path(), ports);
     send(new AgentMessage.Opened(open.session(), address));
   }
 
-  /** Runs what follows a transfer, unless the session has ended since. */
+  /** Runs the task that follows a transfer, unless the session has ended since. */
   private void later(ValueTransfers ofSession, Runnable task) {
     post(() -> {
       if (ofSession == transfers && dispatcher != null) {

@@ -31,8 +31,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Hosts that are node agents, as their controller sees them. All that concerns the hosts runs on
- * one thread, so the link's thread never waits for an island's, nor the other way round.
+ * Hosts that are node agents, as their controller sees them. All work on the hosts runs on one
+ * thread, so the link's thread and the islands' threads never wait for each other.
  */
 final class AgentHostPool implements HostPool {
   private static final Logger LOG = LoggerFactory.getLogger(AgentHostPool.class);
@@ -53,13 +53,13 @@ final class AgentHostPool implements HostPool {
 
   AgentHostPool(
       BulkTransport transport,
-      InetAddress own,
+      InetAddress ownAddress,
       BiConsumer<NodeId, Object> links,
       Consumer<HostRoster.Event> roster,
       Runnable closeController)
       throws IOException {
-    this.transfers = new ValueTransfers(transport, new InetSocketAddress(own, 0), folder.path());
-    this.address = own.getHostAddress() + ":" + transfers.port();
+    this.transfers = new ValueTransfers(transport, new InetSocketAddress(ownAddress, 0), folder.path());
+    this.address = ownAddress.getHostAddress() + ":" + transfers.port();
     this.links = links;
     this.roster = roster;
     this.closeController = closeController;
@@ -102,7 +102,7 @@ final class AgentHostPool implements HostPool {
     }
   }
 
-  /** Takes what the roster has decided. */
+  /** Performs an action of the roster. */
   void perform(Effects.Action action) {
     post(() -> {
       switch (action) {
@@ -161,9 +161,9 @@ final class AgentHostPool implements HostPool {
 
   @Override
   public void begin(ProgramId id, Program program, StageWork work) {
-    var its = folder.path().resolve(Long.toString(numbers.incrementAndGet()));
+    var programFolder = folder.path().resolve(Long.toString(numbers.incrementAndGet()));
     programs.put(
-        id, new SpreadProgram(id, program, RemoteProgram.of(id, program, work, values, its)));
+        id, new SpreadProgram(id, program, RemoteProgram.of(id, program, work, values, programFolder)));
   }
 
   /** The hosts keep the program's values until the last ones have arrived here. */

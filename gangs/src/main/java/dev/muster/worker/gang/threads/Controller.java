@@ -77,8 +77,8 @@ public final class Controller implements AutoCloseable {
   /**
    * Listens for agents, which wait until islands have a place for them.
    *
-   * @param folder new; gets the secret and the certificates
-   * @param address one that the hosts can reach; port 0 takes a free one
+   * @param folder a new folder, which gets the secret and the certificates
+   * @param address an address that the hosts can reach; port 0 takes a free port
    * @throws IOException the folder exists, or the address cannot be used
    */
   public static Controller listen(Path folder, InetSocketAddress address) throws IOException {
@@ -177,7 +177,7 @@ public final class Controller implements AutoCloseable {
     pool.loseAll("the controller has failed: " + error);
   }
 
-  /** The messages of gangs pass the roster by, because they are many. */
+  /** The messages of gangs bypass the roster, because they are frequent. */
   private final class Links implements LinkHandler {
     @Override
     public void received(NodeId node, ToMaster message) {
