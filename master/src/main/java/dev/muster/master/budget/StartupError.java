@@ -5,10 +5,10 @@ import java.util.Set;
 import java.util.regex.Pattern;
 
 /**
- * Failures by which a program says that it cannot begin: its text is wrong, a module or a file is
- * not there, its arguments are refused. The next start would read the same text with the same
- * arguments. What the machine or the network refuses (a port, a device, a disk, a peer) may pass,
- * and is tried again. Pure.
+ * Recognizes failures which show that a program cannot start: its source is wrong, a module or a
+ * file is missing, or its arguments are refused. The next start would read the same source with the
+ * same arguments. An error of the machine or the network (a port, a device, a disk, a peer) may be
+ * transient, and is retried. Pure.
  */
 final class StartupError {
   private static final int USAGE = 2;
@@ -35,7 +35,7 @@ final class StartupError {
   private static final Pattern REFUSED =
       Pattern.compile("\\busage:|: can't open file |syntax error", Pattern.CASE_INSENSITIVE);
 
-  /** {@code python -m} says it without a trace. */
+  /** {@code python -m} reports a missing module without a trace. */
   private static final Pattern NO_MODULE = Pattern.compile("^\\S*: No module named ");
 
   /** As in {@code muster_launchers.py}. */
@@ -57,7 +57,7 @@ final class StartupError {
         || (code == NOT_FOUND || code == NOT_EXECUTABLE) && ofShell(failure.error());
   }
 
-  /** A process that the agent could not start is another matter: there may be room later. */
+  /** A process that the agent could not start does not match: its error may be transient. */
   private static boolean ofShell(String error) {
     var words = error.toLowerCase(Locale.ROOT);
     return words.contains("not found") || words.contains("permission denied");

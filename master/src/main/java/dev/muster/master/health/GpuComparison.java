@@ -10,7 +10,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
 
-/** Compares each node's check of its GPUs with those of the same model on all nodes. */
+/** Compares each node's check of its GPUs with the checks of the same GPU model on all nodes. */
 public final class GpuComparison {
   /** Sound GPUs of one model differ by about a tenth. */
   private static final double SLOW_MATMUL = 1.25;
@@ -20,7 +20,7 @@ public final class GpuComparison {
   /** The check's 128 MiB take about 0.5 ms over NVLink, and at least 4 ms over PCIe 5. */
   private static final long QUICK_ALL_REDUCE_NS = 2_000_000;
 
-  private final Map<String, Long> matmulNs = new HashMap<>(); // by model; looked up, never walked
+  private final Map<String, Long> matmulNs = new HashMap<>(); // by model; looked up, never iterated
   private final Map<String, Long> allReduceNs = new HashMap<>(); // by model and number
 
   /** Takes the newest check of each node. */
@@ -40,7 +40,7 @@ public final class GpuComparison {
     return check.gpus().size() + " " + check.gpus().getFirst().model();
   }
 
-  /** What the fastest quarter takes at most, so that it shows even if half of them are slow. */
+  /** Returns the lower quartile, which stays fast even if half of the GPUs are slow. */
   private static long fast(List<Long> times) {
     return times.stream().sorted().skip(times.size() / 4).findFirst().orElseThrow();
   }

@@ -65,7 +65,7 @@ final class Adoption {
     this.groupLife = groupLife;
   }
 
-  /** Learns of all these nodes at once. Their registrations are handled afterwards. */
+  /** Adopts all these nodes at once. Their registrations are handled afterwards. */
   void takeOver(Collection<ToMaster.Register> nodes, Effects<JobEvent> fx) {
     done = true;
     adopted = AdoptedGroup.of(nodes).orElse(null);
@@ -111,7 +111,7 @@ final class Adoption {
     health.closed(node, nowNs);
   }
 
-  /** One committed step proves that all members have met and restored, also the absent ones. */
+  /** One committed step proves that all members have met and restored, including absent members. */
   private void passMilestones(Effects<JobEvent> fx) {
     var group = adopted.group();
     for (var milestone : ToMaster.Milestone.values()) {
@@ -131,8 +131,8 @@ final class Adoption {
   }
 
   /**
-   * Screens a node that this round has not seen before. What it holds may stem from steps that were
-   * rolled back without it, and must never become the state of a later group.
+   * Screens a node that this round has not seen before. The node's state may stem from steps that
+   * were rolled back in its absence, and must never become the state of a later group.
    */
   void beforeRegistration(ToMaster.Register register, Effects<JobEvent> fx) {
     if (!done) {
@@ -146,7 +146,8 @@ final class Adoption {
     known.add(register.node());
     if (!isExpected(register)) {
       doomHolders(register);
-      // The ranks of a command go back only by saving, which their own snapshots then prove.
+      // The ranks of a command roll back only by saving, and their own snapshots then prove the
+      // rollback.
       if (!state.group().isEmpty() && !state.hasStandIns()) {
         register.snapshots().forEach(snapshot -> disown(register.node(), snapshot));
       }
@@ -162,7 +163,9 @@ final class Adoption {
         && state.isNewest(adopted.group().generation());
   }
 
-  /** As long as no group has been formed, nothing was rolled back, and a late group is as good. */
+  /**
+   * As long as no group has been formed, nothing was rolled back, so a late group can be adopted.
+   */
   private void adoptLate(ToMaster.Register register, Effects<JobEvent> fx) {
     var late =
         AdoptedGroup.of(List.of(register))

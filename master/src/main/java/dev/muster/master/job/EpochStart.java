@@ -24,8 +24,8 @@ import java.util.function.BiConsumer;
 /**
  * The beginning of a round of a named run, whose masters have an empty journal. Any living node may
  * hold the newest step, so nothing is decided until all of them have registered, or the leases of
- * the others have expired. Until then agents only get their leases renewed, and a group that trains
- * keeps training. {@link Adoption} then takes over what they report.
+ * the absent nodes have expired. Until then agents only get their leases renewed, and a group that
+ * trains keeps training. {@link Adoption} then takes over the workers that the agents report.
  *
  * <p>This class and its events say epoch for round, because a journal's snapshots store the names
  * of classes and fields.
@@ -121,7 +121,8 @@ final class EpochStart {
     registered.put(node, register);
     postponed.removeIf(
         event -> event instanceof JobEvent.LinkLost lost && lost.node().equals(node));
-    // Also the last one: another node's registration may be handled first, and launch workers here.
+    // The last node is welcomed here too: another node's registration may be handled first, and
+    // launch workers on this node.
     registration.welcome(fleet.node(node), fx);
     if (storageAwaited) {
       fx.send(PeerId.agent(node), new ToAgent.ListCheckpoints());
@@ -129,7 +130,7 @@ final class EpochStart {
     endIfComplete(fx);
   }
 
-  /** What is dropped here is asked or said again after the second welcome. */
+  /** A message that is dropped here is sent again after the second welcome. */
   private void heard(NodeId node, ToMaster message, Effects<JobEvent> fx) {
     if (message instanceof ToMaster.Beat beat) {
       beat.nodes()

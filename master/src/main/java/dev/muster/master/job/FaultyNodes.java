@@ -20,14 +20,14 @@ import java.util.Set;
 import java.util.TreeMap;
 
 /**
- * The nodes that a run had better do without: slow ones, those with a failed GPU or health check,
- * and those that their scheduler or cloud has warned of. {@link RiskyNodes} moves their ranks once
- * a successor is ready. Nothing here is journaled, because the evidence repeats itself.
+ * The nodes that a run should replace: slow nodes, nodes with a failed GPU or health check, and
+ * nodes that their scheduler or cloud has warned of. {@link RiskyNodes} moves their ranks once a
+ * successor is ready. Nothing here is journaled, because the evidence repeats itself.
  */
 final class FaultyNodes {
   private static final long EVERY_NS = 2_000_000_000L;
 
-  /** With the incarnation of the node's agent: under Kubernetes, a name moves to another host. */
+  /** Includes the agent's incarnation, because under Kubernetes a name moves to another host. */
   private record Fault(long incarnation, String reason) {}
 
   private final JobView job;
@@ -38,7 +38,7 @@ final class FaultyNodes {
   private final WorkerDevices devices;
   private final Map<NodeId, Fault> faults = new TreeMap<>();
   private final Set<Integer> movedRanks = new HashSet<>();
-  private final Set<NodeId> kept = new HashSet<>(); // at a quota
+  private final Set<NodeId> kept = new HashSet<>(); // stay because the quota is full
   private boolean areReplaced;
   private boolean isArmed;
 
@@ -57,12 +57,12 @@ final class FaultyNodes {
     this.devices = devices;
   }
 
-  /** The run may ask for other nodes, so it looks for all kinds of faults. */
+  /** The run may ask for other nodes, so this class looks for every kind of defect. */
   void replaceThem() {
     areReplaced = true;
   }
 
-  /** Takes a clause that follows the node's name. */
+  /** Records a defect. The reason is a clause that follows the node's name. */
   void found(Node node, String reason, Effects<JobEvent> fx) {
     if (recorded(node).isEmpty()) {
       faults.put(node.id, new Fault(node.incarnation(), reason));
@@ -76,7 +76,7 @@ final class FaultyNodes {
         .map(Fault::reason);
   }
 
-  /** Returns a clause if the node is to be replaced. A run that would lose steps keeps its own. */
+  /** Returns the reason to replace the node. A group keeps a node whose drain would lose steps. */
   Optional<String> of(Node node) {
     boolean stays = node.usable() && job.group().spans(node.id) && !risks.losesNoStep();
     return stays ? Optional.empty() : recorded(node);
@@ -151,7 +151,7 @@ final class FaultyNodes {
           .warningOf(node, fx.nowNs())
           .ifPresent(warning -> found(node, "is at risk: " + warning, fx));
     }
-    // A rank that is slow on its next node too has more to do than the others.
+    // A rank that is slow on its next node too has more work than the other ranks.
     stragglers
         .lasting(job.group())
         .filter(member -> movedRanks.add(member.rank()))

@@ -19,10 +19,10 @@ import java.util.TreeSet;
 
 /**
  * Has the nodes of a script's run time their GPUs when they join, and compares the times. No group
- * waits for that here: each agent keeps its ranks off the GPUs until its check has ended.
+ * waits for the result here: each agent keeps its ranks off the GPUs until its check has ended.
  */
 final class GpuChecks {
-  private static final long GATHER_NS = 200_000_000L; // a rank imports for longer
+  private static final long GATHER_NS = 200_000_000L; // a rank's imports take longer
 
   private final JobView job;
   private final Fleet fleet;

@@ -87,13 +87,13 @@ import java.util.Set;
 import java.util.TreeSet;
 
 /**
- * Makes the parts of a job, each with what it reads and what it changes, and takes every event and
- * every message of an agent to the part that it concerns. Decides nothing.
+ * Creates and connects the parts of a job, and routes every event and every message of an agent to
+ * the part that it concerns. Decides nothing.
  */
 final class JobEventRouter {
   private final Fleet fleet = new Fleet();
   private final LostHolders lostHolders = new LostHolders();
-  private final CheckpointLedger ledger = new CheckpointLedger(); // of states beside the workers'
+  private final CheckpointLedger ledger = new CheckpointLedger(); // snapshots and checkpoints
   private final StateChoice choice = new StateChoice(ledger);
   private final StorageMap storages = new StorageMap();
   private final Evidence evidence = new Evidence();
@@ -103,8 +103,8 @@ final class JobEventRouter {
   private final WorkerDevices devices = new WorkerDevices();
 
   /**
-   * Workers with a hang verdict, until they are known to be gone: the order to kill one may be lost
-   * with its node, which comes back with it, and what the agent then tells of it looks healthy.
+   * Workers with a hang verdict, until they are known to be gone. The kill command may be lost
+   * while the node is disconnected, and the agent then reports the worker as healthy.
    */
   private final Set<WorkerId> doomed = new TreeSet<>();
 
@@ -324,7 +324,7 @@ final class JobEventRouter {
         resumes);
   }
 
-  /** Whether members of the group may make a step: one that halts still ends the one it is at. */
+  /** Whether members may make a step: a group that halts still finishes its current step. */
   private boolean mayStep() {
     return state.grouped() || salvage.halts();
   }
@@ -355,7 +355,7 @@ final class JobEventRouter {
 
   void handle(JobEvent event, Effects<JobEvent> fx) {
     if (event instanceof JobEvent.FromAgent(var _, ToMaster.NoticesFailed failed)) {
-      risks.unwatched(failed, fx); // It is sent once, often while other agents are still awaited.
+      risks.unwatched(failed, fx); // This is sent once, often while agents are still awaited.
     }
     epoch.handle(event, fx);
   }
@@ -420,7 +420,7 @@ final class JobEventRouter {
     }
   }
 
-  /** What the job has come to, for {@link #goOnFrom}. */
+  /** Returns a summary of the job's progress, for {@link #goOnFrom}. */
   JobEvent.Carried carried() {
     return new JobEvent.Carried(
         state.highest(),
@@ -432,7 +432,7 @@ final class JobEventRouter {
         state.asked().size());
   }
 
-  /** All else was told by processes that are gone. */
+  /** Restores the summary. All other state was reported by processes that are gone. */
   private void goOnFrom(JobEvent.Carried carried) {
     state.seen(carried.generation());
     state.resized(carried.size());
@@ -490,9 +490,9 @@ final class JobEventRouter {
   }
 
   /**
-   * Replays journaled answers one by one, so each decides what it would have decided alone. They
-   * are no signs of life: only the master that journaled them received them, and the journaled
-   * heartbeats count instead.
+   * Replays journaled answers one by one, so each has the effect that it would have had alone. They
+   * do not show that a node is alive: only the master that journaled them received them, and the
+   * journaled heartbeats count instead.
    */
   private void answered(List<ToMaster.Answer> answers, Effects<JobEvent> fx) {
     for (var answer : answers) {
@@ -524,12 +524,12 @@ final class JobEventRouter {
     }
   }
 
-  private void reported(ToMaster.Anomaly found, Effects<JobEvent> fx) {
-    if (found.kind().equals(Anomaly.CHANGED)) {
-      fx.note("job.changed", found.text());
-      fx.perform(new JobAction.KeepChange(found.step(), found.text()));
+  private void reported(ToMaster.Anomaly anomaly, Effects<JobEvent> fx) {
+    if (anomaly.kind().equals(Anomaly.CHANGED)) {
+      fx.note("job.changed", anomaly.text());
+      fx.perform(new JobAction.KeepChange(anomaly.step(), anomaly.text()));
     } else {
-      groupLife.anomaly(found, fx);
+      groupLife.anomaly(anomaly, fx);
     }
   }
 
@@ -544,7 +544,7 @@ final class JobEventRouter {
     }
   }
 
-  /** Without {@code --auto} a worker changes only what it has to, such as what no memory is for. */
+  /** Without {@code --auto} a worker changes a setting only if it must, as for lack of memory. */
   private String asked() {
     return state.spec().worker().environment().containsKey("MUSTER_AUTO") ? "auto: " : "";
   }
@@ -589,9 +589,9 @@ final class JobEventRouter {
         groupLife.lastSaved(saved, fx);
       }
       case ToMaster.LossNotFinite told -> groupLife.lossNotFinite(told, fx);
-      case ToMaster.Anomaly found -> {
-        if (!ending.announced(found, fx) && anomalies.isNew(found)) {
-          reported(found, fx);
+      case ToMaster.Anomaly anomaly -> {
+        if (!ending.announced(anomaly, fx) && anomalies.isNew(anomaly)) {
+          reported(anomaly, fx);
         }
       }
       case ToMaster.GroupDiagnosed(var _, var generation, var text) -> {
@@ -721,7 +721,7 @@ final class JobEventRouter {
         risks.warned(report.risks(), fx);
       }
       case ToMaster.Leaving leaving -> departures.wanted(node, leaving, fx);
-      case ToMaster.OutputRead _, ToMaster.HostFigures _ -> {} // for people
+      case ToMaster.OutputRead _, ToMaster.HostFigures _ -> {} // only shown to the user
       case ToMaster.Register _ -> throw new IllegalStateException("handled above");
     }
   }

@@ -14,7 +14,7 @@ final class JournaledEvents {
   static boolean includes(JobEvent event) {
     return switch (event) {
       case JobEvent.FromAgent(var _, var message) -> includes(message);
-      // Too frequent. What they lead to is an event of its own.
+      // These are too frequent. Their consequence is an event of its own.
       case JobEvent.HealthCheck _, JobEvent.KnockDue _, JobEvent.AdmissionDue _ -> false;
       // NodeCare's events. The scheduler remembers its requests, and a notice is an event of its
       // own.
@@ -66,8 +66,8 @@ final class JournaledEvents {
 
   private static boolean includes(ToMaster message) {
     return switch (message) {
-      // Too frequent. What they lead to is an event of its own, and what heartbeats change besides
-      // is journaled as a summary before the next entry.
+      // These are too frequent. Their consequence is an event of its own, and the other effects of
+      // heartbeats are journaled as a summary before the next entry.
       case ToMaster.Beat _, ToMaster.Knocked _, ToMaster.TakeRange _, ToMaster.DatasetRequest _ ->
           false;
       // Shown to the user.
@@ -85,7 +85,7 @@ final class JournaledEvents {
       case ToMaster.PreludeRecorded _, ToMaster.Profiled _ -> false;
       // Only answered, and sent again to each new master.
       case ToMaster.ResumeAsked _ -> false;
-      // Passed on to other agents, and puts off timers, whose expiry is an event of its own.
+      // Passed on to other agents, and postpones timers, whose expiry is an event of its own.
       case ToMaster.Progressing _ -> false;
       case ToMaster.Register _,
           ToMaster.WorkerReady _,

@@ -12,7 +12,7 @@ import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 
-/** Answers beats: each renews the lease of its node, and tells how far the group is. */
+/** Answers heartbeats, each of which renews its node's lease and reports the group's step. */
 final class LeaseRenewal {
   private final JobView job;
   private final StepProgress steps;
@@ -37,9 +37,9 @@ final class LeaseRenewal {
   }
 
   /**
-   * Renews what may be renewed.
+   * Renews the leases that may be renewed.
    *
-   * @param node that sent it, perhaps for others as well
+   * @param node the sender, whose heartbeat may cover other nodes too
    */
   void beat(Node node, ToMaster.Beat beat, Effects<JobEvent> fx) {
     boolean onlyNode = job.config().agents() <= 1 && fleet.nodes().size() == 1;
@@ -60,7 +60,7 @@ final class LeaseRenewal {
     }
   }
 
-  /** In a replay: what the beats of that time have left behind. */
+  /** Applies the journaled summary of heartbeats during a replay. */
   void replayed(JobEvent.Beats beats) {
     heartbeats.replayed(beats.nodes());
     steps.replayed(beats.committedStep());

@@ -64,7 +64,7 @@ final class LeavingNodes {
     }
   }
 
-  /** Another agent of the node has no notice. The same one may have missed that it is to go. */
+  /** A notice does not bind a node's new agent. The same agent may have missed its dismissal. */
   void registers(Node node, ToMaster.Register register, Effects<JobEvent> fx) {
     if (node.leaves() && node.incarnation() != register.incarnation()) {
       drain.gone(node.id, fx);
@@ -77,7 +77,7 @@ final class LeavingNodes {
   /** The node is released, or its time is up. */
   void due(NodeId id, Effects<JobEvent> fx) {
     if (job.ending()) {
-      return; // It is released after the save, or goes with the job.
+      return; // The node is released after the save, or ends with the job.
     }
     var node = fleet.node(id);
     drain.gone(id, fx).filter(_ -> !node.lost()).ifPresent(reason -> dismiss(node, reason, fx));

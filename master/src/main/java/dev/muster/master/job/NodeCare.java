@@ -5,8 +5,8 @@ import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToMaster;
 
 /**
- * The parts of a job that check, give up and request nodes. They see each event after the job, and
- * outside its journal: what they decide reaches the job as an event of its own.
+ * The parts of a job that check, replace and request nodes. They see each event after the job, and
+ * outside its journal: a decision of theirs reaches the job as an event of its own.
  */
 record NodeCare(GpuChecks gpus, FaultyNodes faults, NodeReplacement replacement) {
   void after(JobEvent event, Effects<JobEvent> fx) {

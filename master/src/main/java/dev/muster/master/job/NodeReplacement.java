@@ -38,7 +38,7 @@ final class NodeReplacement {
   private NodeDemand decidedOn;
   private long question;
   private boolean isAsking;
-  private long dueNs = Long.MAX_VALUE; // of the timer
+  private long dueNs = Long.MAX_VALUE; // when the timer fires
   private long pollDueNs = Long.MAX_VALUE;
   private long pollNs = POLL_NS_MIN;
 
@@ -147,8 +147,8 @@ final class NodeReplacement {
       }
     }
     int perNode = job.config().ranksPerAgent();
-    int most = perNode == 0 ? Integer.MAX_VALUE : Math.ceilDiv(job.spec().workers(), perNode);
-    return new NodeDemand(stage(), most, sound, idle, faulty, gone);
+    int nodesMax = perNode == 0 ? Integer.MAX_VALUE : Math.ceilDiv(job.spec().workers(), perNode);
+    return new NodeDemand(stage(), nodesMax, sound, idle, faulty, gone);
   }
 
   private String host(Node node) {

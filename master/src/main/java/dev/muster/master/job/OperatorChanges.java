@@ -15,8 +15,8 @@ import dev.muster.protocol.message.ToAgent;
 import java.util.Optional;
 
 /**
- * What operators change of a job that goes on: whether it trains, with how many workers, on which
- * nodes.
+ * Applies an operator's changes to a running job: whether it trains, with how many workers, and on
+ * which nodes.
  */
 final class OperatorChanges {
   private final JobState state;
@@ -67,7 +67,7 @@ final class OperatorChanges {
     }
   }
 
-  /** Workers that are not needed any more become spares, spares that are not needed end. */
+  /** Surplus members become spares, and surplus spares end. */
   void resize(JobEvent.ResizeRequested request, Effects<JobEvent> fx) {
     var refusal = refusal().or(this::withoutState).or(() -> impossible(request));
     if (refusal.isPresent()) {
@@ -101,7 +101,7 @@ final class OperatorChanges {
     }
   }
 
-  /** The group of a node that is to rest ends; one that is too small grows by a node that wakes. */
+  /** Cordoning a node ends its group. A group that is too small grows by an uncordoned node. */
   void rest(JobEvent.RestRequested request, Effects<JobEvent> fx) {
     var refusal = refusal().or(this::withoutState).or(() -> groupLife.rest(request, fx));
     var done = "node " + request.node() + (request.rest() ? " is cordoned" : " is uncordoned");
@@ -167,7 +167,7 @@ final class OperatorChanges {
     }
   }
 
-  /** The newest go first; those that a growing group needs stay. */
+  /** The newest spares end first; spares that a growing group needs stay. */
   private void endSurplus(JobEvent.ResizeRequested wanted, Effects<JobEvent> fx) {
     var spares = fleet.spares();
     int missing = wanted.workers() - fleet.count().survivors();

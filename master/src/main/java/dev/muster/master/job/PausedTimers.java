@@ -9,8 +9,8 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 
 /**
- * Stops a job's time limits while its master stands still. Workers that were suspended with it
- * could not make progress, and would otherwise be overdue the moment that all continue. Pure.
+ * Stops a job's time limits while its master is stalled. Workers that were suspended with it could
+ * not make progress, and would otherwise be overdue the moment that all continue. Pure.
  */
 public final class PausedTimers implements Core<JobEvent> {
   private static final long PAUSE_NS_MIN = 2_000_000_000L;
@@ -42,7 +42,7 @@ public final class PausedTimers implements Core<JobEvent> {
       limits.replaceAll((_, limit) -> new Limit(limit.dueNs() + gapNs, limit.event()));
       limits.forEach((key, limit) -> fx.timer(key, limit.dueNs() - awakeNs, limit.event()));
       if (keys.containsKey(event)) {
-        return; // It comes again.
+        return; // The timer fires again later.
       }
     }
     forget(keys.get(event));

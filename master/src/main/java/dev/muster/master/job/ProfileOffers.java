@@ -15,13 +15,13 @@ import java.util.Objects;
 
 /**
  * Passes the profile of a node that trains to the nodes outside the group, which then prepare to
- * replace it. Offers travel with the answers to heartbeats, and the journal holds nothing of them.
+ * replace it. Offers travel with the answers to heartbeats, and the journal does not hold them.
  */
 final class ProfileOffers {
   private final JobView job;
   private final AgentCommands orders;
 
-  /** When each node that has the newest profile registered; a new agent needs it again. */
+  /** When each node that has the newest profile registered; a new agent needs the profile again. */
   private final Map<NodeId, Long> informed = new HashMap<>();
 
   private NodeProfile newest; // null until a node has sent one

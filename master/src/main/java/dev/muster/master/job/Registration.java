@@ -25,7 +25,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
 
-/** Welcomes nodes: new ones, and those that come back after their link or their master was lost. */
+/** Welcomes nodes: new nodes, and nodes that return after the loss of their link or master. */
 final class Registration {
   private static final int FEW_NODES = 64;
   private static final long BATCH_NS = 500_000_000L;
@@ -40,14 +40,14 @@ final class Registration {
   private final WorkerReconciler adoption;
   private final TrainingGroup groupLife;
   private final JobEndDecision ending;
-  private final Set<NodeId> met = new TreeSet<>(); // whose registration is still to be handled
-  private final String firstNodes; // a node may repeat its line after the run was resized
+  private final Set<NodeId> met = new TreeSet<>(); // met, but not registered yet
+  private final String firstNodes; // a node may repeat its command line after a resize
 
   /**
    * Creates the handler that registers the nodes of one job.
    *
-   * @param lostHolders told that a node's workers are heard of again
-   * @param ledger told what is in the node's memory
+   * @param lostHolders notified that a node's workers are reachable again
+   * @param ledger notified of the snapshots in the node's memory
    * @param adoption takes over the node's workers
    */
   Registration(
@@ -149,8 +149,9 @@ final class Registration {
   }
 
   /**
-   * The other nodes have come by then, or this one takes their share. Where ranks belong to nodes,
-   * each decision ranks all nodes, so those of a fleet that register together share one.
+   * Schedules a recheck after the last call, when the other nodes have registered or this node
+   * takes their share. Where ranks belong to nodes, each decision sorts all nodes, so the nodes of
+   * a large fleet that register together share one recheck.
    */
   private void recheckAfterLastCall(ToMaster.Register register, Effects<JobEvent> fx) {
     long lastCallNs = state.spec().lastCallNs();

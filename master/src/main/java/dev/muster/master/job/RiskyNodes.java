@@ -21,8 +21,8 @@ import java.util.Set;
 import java.util.TreeMap;
 
 /**
- * Decides on warnings about nodes. A failing node is drained. One that is only at risk is drained
- * if a spare node can take its place, so such a warning never stops or shrinks the run.
+ * Decides on warnings about nodes. A failing node is drained. A node that is only at risk is
+ * drained if a spare node can take its place, so such a warning never stops or shrinks the run.
  *
  * <p>Agents repeat their warnings, so nothing here is journaled except the resulting notice.
  */
@@ -61,16 +61,16 @@ final class RiskyNodes {
     }
   }
 
-  /** Takes what an agent has heard from a scheduler or a cloud. */
+  /** Takes the warnings that an agent has received from a scheduler or a cloud. */
   void warned(List<NodeRisk> risks, Effects<JobEvent> fx) {
     risks.forEach(risk -> heardOf.put(risk.node(), new Warning(risk.reason(), 0, fx.nowNs())));
     reported(risks.stream().filter(risk -> risk.failing() || !isFaulty(risk, fx)).toList(), fx);
   }
 
-  /** One reason for a node is enough, and two would take turns as news. */
+  /** One reason for a node is enough: two reasons would alternate, and be logged each time. */
   private boolean isFaulty(NodeRisk risk, Effects<JobEvent> fx) {
-    var known = warnings.get(risk.node());
-    return known != null && known.reason.startsWith(OWN) && fx.nowNs() - known.lastNs < SETTLE_NS;
+    var warning = warnings.get(risk.node());
+    return warning != null && warning.reason.startsWith(OWN) && fx.nowNs() - warning.lastNs < SETTLE_NS;
   }
 
   /** Returns the warning of a scheduler or a cloud that is in force for this node. */
@@ -105,10 +105,10 @@ final class RiskyNodes {
     var news = new TreeMap<String, List<NodeId>>();
     for (var risk : risks) {
       var former = warnings.get(risk.node());
-      boolean known = former != null && former.reason.equals(risk.reason());
-      long firstNs = known ? former.firstNs : fx.nowNs();
+      boolean isRepeated = former != null && former.reason.equals(risk.reason());
+      long firstNs = isRepeated ? former.firstNs : fx.nowNs();
       warnings.put(risk.node(), new Warning(risk.reason(), firstNs, fx.nowNs()));
-      if (!known) {
+      if (!isRepeated) {
         news.computeIfAbsent(risk.reason(), _ -> new ArrayList<>()).add(risk.node());
       }
     }

@@ -56,7 +56,7 @@ final class SpareRelease {
     }
   }
 
-  /** Workers that a group still needs stay, first those that hold a state or are ready. */
+  /** Workers that a group still needs stay, preferably workers that hold a state or are ready. */
   private void endBeyond(int ranks, List<Worker> workers, String reason, Effects<JobEvent> fx) {
     var alive = workers.stream().filter(Worker::eligible).toList();
     var surplus =

@@ -19,7 +19,7 @@ import dev.muster.protocol.message.ToMaster;
 import java.util.List;
 import java.util.Set;
 
-/** Single workers: who is ready, who has ended, and who does not come. */
+/** Tracks single workers: their readiness, their exits, and starts that are overdue. */
 final class WorkerLifecycle {
   private final JobState state;
   private final StepProgress steps;
@@ -34,7 +34,7 @@ final class WorkerLifecycle {
   /**
    * Creates the tracker for the workers of one job.
    *
-   * @param state told whether each worker holds a part
+   * @param state notified whether the workers' state is sharded
    * @param doomed workers that are killed when their node registers, until they are gone
    */
   WorkerLifecycle(
@@ -64,7 +64,7 @@ final class WorkerLifecycle {
     fleet.ready(worker, true, fx.nowNs());
     worker.reached(ready.pid(), ready.endpoint());
     worker.loading(ready.unit().isEmpty() && state.spec().worker().ownGroups(), fx.nowNs());
-    if (!ready.unit().isEmpty()) { // else a script that has not come to its training yet
+    if (!ready.unit().isEmpty()) { // empty: a script has not reached its training yet
       figures.counts(ready.unit());
       state.sharded(ready.sharded());
       if (state.group().contains(worker.id)) {
@@ -72,7 +72,7 @@ final class WorkerLifecycle {
       }
     }
     fx.cancel("start/" + ready.worker());
-    if (!hasStarted) { // else only its pid is news
+    if (!hasStarted) { // a stand-in that has started only adds its pid
       groupLife.workerReady(worker.id, fx);
     }
   }
@@ -101,39 +101,39 @@ final class WorkerLifecycle {
     }
   }
 
-  void hung(ToMaster.WorkerHung told, Effects<JobEvent> fx) {
-    if (!state.ending()) { // then it is no failure any more
-      groupLife.exits().hung(told, fx);
+  void hung(ToMaster.WorkerHung report, Effects<JobEvent> fx) {
+    if (!state.ending()) { // a hang is no failure while the job ends
+      groupLife.exits().hung(report, fx);
     }
   }
 
   /**
    * Handles a worker that is gone without a reported exit status.
    *
-   * @param detectNs since its node was heard of last
+   * @param detectNs the time since the worker's node was last seen
    */
   void lost(WorkerId worker, String text, long detectNs, Effects<JobEvent> fx) {
     var gone = fleet.remove(worker);
-    if (state.ending()) { // then it is no failure any more, unless it had work to do
+    if (state.ending()) { // a failure only if the worker still had work to do
       gone.ifPresent(w -> closing.exited(w, Exit.signal(9), "", fx));
     } else {
       gone.ifPresent(w -> groupLife.exits().lost(w, text, detectNs, fx));
     }
   }
 
-  /** From now on it may go so long without progress until it is ready. */
+  /** Starts the timer that limits how long a starting worker may go without progress. */
   void limitStart(WorkerId worker, Effects<JobEvent> fx) {
     fx.timer("start/" + worker, state.spec().startTimeoutNs(), new JobEvent.StartOverdue(worker));
   }
 
-  /** They make progress, so their time begins again. */
+  /** These starting workers make progress, so their timers restart. */
   void starting(List<WorkerId> workers, Effects<JobEvent> fx) {
     for (var id : workers) {
       if (fleet.worker(id).filter(w -> !w.ready()).isPresent()) {
         limitStart(id, fx);
         if (state.phase() == Phase.GATHERING
             && fleet.count().survivors() < state.spec().minWorkers()) {
-          state.gathersSince(fx.nowNs()); // the job cannot go on without newcomers
+          state.gathersSince(fx.nowNs()); // the job cannot continue without new workers
         }
         groupLife.reloads().workersStart(fx);
       }

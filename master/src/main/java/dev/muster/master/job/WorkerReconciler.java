@@ -13,7 +13,9 @@ import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 import java.util.Set;
 
-/** Takes over the workers that an agent says it runs, and gives up those that it no longer has. */
+/**
+ * Takes over the workers that an agent reports, and declares dead the workers that the agent lacks.
+ */
 final class WorkerReconciler {
 
   private final JobView job;
@@ -50,19 +52,19 @@ final class WorkerReconciler {
       boolean ready = report.ready();
       fleet.ready(worker, ready, fx.nowNs());
       fleet.holds(worker, report.appliedStep());
-      if (doomed.contains(worker.id)) { // its node was away when the master gave the worker up
+      if (doomed.contains(worker.id)) { // declared dead while its node was disconnected
         fleet.condemn(worker);
       }
       if (inUnknownGroup(report) || hasOutlivedGroup(report)) {
         fleet.condemn(worker);
       }
-      if (worker.pardonable()) { // what it holds is known again
+      if (worker.pardonable()) { // the worker's step is known again
         fleet.pardon(worker);
       }
-      if (!ready) { // launched by a former master, whose timer went with it
+      if (!ready) { // launched by a former master, whose timer is gone
         workers.limitStart(worker.id, fx);
       }
-      if (worker.condemned()) { // the order was lost with the former link
+      if (worker.condemned()) { // the kill command was lost with the former link
         orders.send(
             worker.id.node(),
             new ToAgent.Kill(worker.id, 0, "was to be killed before its node disconnected"),
@@ -90,10 +92,10 @@ final class WorkerReconciler {
   }
 
   /**
-   * Workers we knew and the agent no longer has: they died while the link was down.
+   * Removes the known workers that the agent lacks, which died while the link was down.
    *
-   * @param sameProcess whether it is the agent that started them
-   * @param met whether the node may have been told to start spares since it wrote this
+   * @param sameProcess whether this agent is the process that started the workers
+   * @param met whether the node may have been told to start spares since it wrote the registration
    */
   void forget(
       Node node,
@@ -111,7 +113,7 @@ final class WorkerReconciler {
             sameProcess
                 ? "ended while its node was disconnected"
                 : "was lost with the former agent of its node";
-        if (sameProcess) { // it kept the news
+        if (sameProcess) { // the agent will still report the exit
           blame.awaitCause(worker.id);
         }
         workers.lost(worker.id, "worker " + worker.id + " " + how, 0, fx);

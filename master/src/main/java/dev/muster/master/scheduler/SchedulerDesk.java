@@ -23,9 +23,9 @@ import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Talks to a master's scheduler on a thread of its own, since that may take any time. */
+/** Talks to a master's scheduler on a thread of its own, since a call may block for long. */
 public final class SchedulerDesk {
-  /** For a run that may not ask for nodes. */
+  /** The desk of a run that may not ask for nodes. */
   public static final SchedulerDesk NONE = new SchedulerDesk(0, 0, Map.of(), _ -> {});
 
   /** Set in the pods of {@code muster kubernetes --replace-nodes}. */
@@ -35,7 +35,7 @@ public final class SchedulerDesk {
   private static final long END_SECONDS = 15;
   private static final long SLURM_GRACE_NS = TimeUnit.SECONDS.toNanos(10);
 
-  /** A Job replaces a pod that has ended after 10 s, and the new one has to start. */
+  /** A Job replaces a pod that has ended after 10 s, and the new pod has to start. */
   private static final long KUBERNETES_GRACE_NS = TimeUnit.SECONDS.toNanos(30);
 
   private final int cap;
@@ -54,7 +54,7 @@ public final class SchedulerDesk {
     this.core = core;
   }
 
-  /** Asks nothing yet. */
+  /** Creates a desk, without contacting the scheduler. */
   public static SchedulerDesk of(
       MasterSettings settings, Map<String, String> environment, Consumer<JobEvent> core) {
     return new SchedulerDesk(settings.replaceNodes(), settings.queuedSpares(), environment, core);
@@ -65,7 +65,7 @@ public final class SchedulerDesk {
     return environment.containsKey(KUBERNETES_JOB) || SlurmScheduler.isOffered(environment);
   }
 
-  /** Returns what a new leader's core hears after its start. */
+  /** Returns the events that a new leader's core gets after its start. */
   public List<JobEvent> first() {
     boolean isPod = environment.containsKey(KUBERNETES_JOB);
     var policy =
@@ -74,7 +74,7 @@ public final class SchedulerDesk {
     return cap == 0 ? List.of() : List.of(new JobEvent.SchedulerReady(policy, isPod));
   }
 
-  /** Returns at once; the core hears the answer. */
+  /** Returns at once; the core gets the answer as an event. */
   public void ask(JobAction.AskScheduler question) {
     thread.execute(() -> {
       var outcomes = new ArrayList<Outcome>();
@@ -117,7 +117,7 @@ public final class SchedulerDesk {
     return scheduler;
   }
 
-  /** The run is over. Waits a few seconds for its last orders. */
+  /** The run is over. Waits a few seconds for its last calls to the scheduler. */
   public void end(Result result) {
     if (cap == 0) {
       return;

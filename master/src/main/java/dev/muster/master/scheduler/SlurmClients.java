@@ -13,7 +13,7 @@ import java.util.regex.Pattern;
 
 /**
  * Runs Slurm's clients without a shell, and without the variables of the step that calls them:
- * {@code sbatch} would take those for options, and hand them to the new job.
+ * {@code sbatch} would take these variables for options, and hand them to the new job.
  */
 class SlurmClients {
   private static final long LIMIT_SECONDS = 60;
@@ -35,8 +35,11 @@ class SlurmClients {
     return run(List.of(command), Map.of(), "");
   }
 
-  /** Returns its standard output. It runs in an empty folder, where scontrol leaves scripts. */
-  String run(List<String> command, Map<String, String> more, String input) throws IOException {
+  /**
+   * Returns the command's standard output. The command runs in an empty folder, where scontrol
+   * leaves scripts.
+   */
+  String run(List<String> command, Map<String, String> extraVariables, String input) throws IOException {
     var folder = Files.createTempDirectory("muster-slurm");
     try {
       var builder =
@@ -50,7 +53,7 @@ class SlurmClients {
       builder.environment().clear();
       builder.environment().putAll(environment);
       builder.environment().keySet().removeIf(name -> OF_THIS_STEP.matcher(name).matches());
-      builder.environment().putAll(more);
+      builder.environment().putAll(extraVariables);
       var process = builder.start();
       if (!process.waitFor(LIMIT_SECONDS, TimeUnit.SECONDS)) {
         process.destroyForcibly();

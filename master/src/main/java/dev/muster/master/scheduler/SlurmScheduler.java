@@ -40,8 +40,8 @@ final class SlurmScheduler implements NodeScheduler {
   private static final String JOB = "job ";
 
   /**
-   * Directives that would tie a request to the first job's nodes, its size or its moment. The
-   * request's {@code --gres} includes the GPUs, and Slurm refuses it beside {@code
+   * Directives that would tie a request to the first job's nodes, size or start time. The request's
+   * {@code --gres} includes the GPUs, and Slurm refuses that option together with {@code
    * --gpus-per-node}.
    */
   private static final Pattern OF_FIRST_JOB =
@@ -235,7 +235,7 @@ final class SlurmScheduler implements NodeScheduler {
     }
   }
 
-  /** Slurm refuses a list with a name that it does not know, such as that of --node-rank. */
+  /** Slurm refuses a list with a name that it does not know, such as a name from --node-rank. */
   private String known(Collection<String> hosts) throws IOException {
     if (hosts.isEmpty()) {
       return "";
@@ -273,7 +273,7 @@ final class SlurmScheduler implements NodeScheduler {
     }
   }
 
-  /** The jobs that run end with the run by themselves. */
+  /** Cancels the pending requests. Running requests end with the run by themselves. */
   @Override
   public void end(boolean resumes) throws IOException {
     for (var job : requests()) {

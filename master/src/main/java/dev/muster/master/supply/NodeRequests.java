@@ -17,14 +17,14 @@ import java.util.TreeSet;
 import java.util.function.Consumer;
 
 /**
- * "I want so many nodes, and not these": compares the nodes of a run with what its scheduler holds
- * for it, and orders the difference.
+ * Compares the sound nodes of a run with the requests that its scheduler holds, and orders the
+ * difference.
  *
  * <pre>
  *   a node is missing for the grace period        a held spare is released, or a request made
  *   the scheduler refuses, or delivers nothing    the next attempt waits twice as long
  *   a request waits at a quota                    a faulty node is to leave first
- *   more nodes are there or coming than wanted    requests are cancelled, the queued ones first
+ *   more nodes are there or coming than wanted    requests are cancelled, queued requests first
  *   a node has left the run                       its request is cancelled, or it is given back
  * </pre>
  */
@@ -32,7 +32,7 @@ public final class NodeRequests {
   private static final long SECOND = 1_000_000_000L;
   static final long START_NS = 300 * SECOND; // for the nodes of a run's first start
   static final long JOIN_NS = 600 * SECOND; // for a node that the scheduler has started
-  static final long SURPLUS_NS = 60 * SECOND; // until a node that runs is given up
+  static final long SURPLUS_NS = 60 * SECOND; // until a running surplus node is given up
   static final long BACK_OFF_NS_MIN = 30 * SECOND;
   static final long BACK_OFF_NS_MAX = 1800 * SECOND;
   private static final long NEVER = Long.MAX_VALUE;
@@ -43,7 +43,7 @@ public final class NodeRequests {
   private final Set<String> givenBack = new HashSet<>();
   private final Set<String> said = new HashSet<>();
   private final Set<String> awaited = new TreeSet<>(); // requests whose node has not joined
-  private final Map<String, Long> runningSinceNs = new HashMap<>(); // of those
+  private final Map<String, Long> runningSinceNs = new HashMap<>(); // by awaited request
   private long missingSinceNs = NEVER;
   private long surplusSinceNs = NEVER;
   private long notBeforeNs = Long.MIN_VALUE;
@@ -51,7 +51,7 @@ public final class NodeRequests {
   private boolean isSettled;
   private List<String> inTheWay = List.of();
 
-  /** Knows of no request yet. */
+  /** Creates the requests of one run, of which none is known yet. */
   public NodeRequests(ReplacementPolicy policy, Consumer<Observation> notes) {
     this.policy = policy;
     this.notes = notes;
@@ -67,7 +67,10 @@ public final class NodeRequests {
     return missingSinceNs != NEVER && nowNs >= notBeforeNs && nowNs - missingSinceNs < START_NS;
   }
 
-  /** Returns the faulty nodes that the last decision found to keep a request at its quota. */
+  /**
+   * Returns the faulty nodes that, by the last decision, use up the quota for which a request
+   * waits.
+   */
   public List<String> inTheWay() {
     return inTheWay;
   }
@@ -137,7 +140,7 @@ public final class NodeRequests {
     return request.state() != State.HELD && demand.gone().containsKey(request.node());
   }
 
-  /** Finds the requests that have been delivered, and those that have come to nothing. */
+  /** Finds the requests that have been delivered, and the requests that have failed. */
   private void follow(NodeDemand demand, List<Request> requests, long nowNs) {
     var byId = new HashMap<String, Request>();
     requests.forEach(request -> byId.put(request.id(), request));
@@ -286,7 +289,7 @@ public final class NodeRequests {
     }
   }
 
-  /** One at a time, since a node with ranks hands them to one that has none. */
+  /** Drops one node at a time, since a node with ranks hands them to an idle node. */
   private void dropSurplus(
       NodeDemand demand,
       SchedulerListing listing,

@@ -6,7 +6,8 @@ import java.util.Set;
 /**
  * What a scheduler holds for a run.
  *
- * @param size nodes that the user has asked it for; 0 while the user's own job is ending
+ * @param size how many nodes the user has asked the scheduler for; 0 while the user's own job is
+ *     ending
  * @param returnable nodes of the user's own job that can be given back
  * @param anchor the node that stays allocated as long as that job; empty if there is none
  * @param requests the oldest first
@@ -26,8 +27,8 @@ public record SchedulerListing(
   /**
    * A request for one node.
    *
-   * @param id the scheduler's name for it, such as {@code job 17}
-   * @param node the name under which it joins the run; empty if that is not known yet
+   * @param id the scheduler's name for the request, such as {@code job 17}
+   * @param node the name under which the node joins the run; empty if that is not known yet
    * @param isCancellable false if later requests have to be cancelled first
    */
   public record Request(String id, State state, String node, boolean isCancellable, Delay delay) {

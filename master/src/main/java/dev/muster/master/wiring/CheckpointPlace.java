@@ -12,7 +12,7 @@ import java.io.IOException;
 final class CheckpointPlace {
   private CheckpointPlace() {}
 
-  /** For a new run. */
+  /** A new run requires a place without checkpoints. */
   static void requireEmpty(JobConfig config) throws IOException {
     var place = config.job().checkpoint().folder();
     if (!place.isEmpty() && !Storages.open(place).steps().isEmpty()) {
@@ -21,7 +21,7 @@ final class CheckpointPlace {
     }
   }
 
-  /** For a round of a named run, which resumes from checkpoints of its name. */
+  /** A round of a named run requires that the checkpoints have the run's name. */
   static void requireOwn(JobConfig config) throws IOException {
     var place = config.job().checkpoint().folder();
     if (place.isEmpty()) {

@@ -11,8 +11,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What an operator changes in the files of a run that has one master for good. Each later master
- * reads the same files. Any thread.
+ * What an operator changes in the files of a run that always has one master. Each later master
+ * reads the same files. Thread-safe.
  */
 record FolderSettings(RunFolder folder) {
   private static final Logger LOG = LoggerFactory.getLogger(FolderSettings.class);
@@ -29,7 +29,7 @@ record FolderSettings(RunFolder folder) {
     }
   }
 
-  /** Withdraws the tokens in force, and makes a new one if asked to. */
+  /** Withdraws the tokens in force, and makes a new token if asked to. */
   Answer replaceTokens(boolean rotate, String reason) {
     try {
       var admissions = Admissions.find(folder);

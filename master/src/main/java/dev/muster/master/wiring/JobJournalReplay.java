@@ -16,16 +16,16 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Brings a job's core to where its journal ends, entry by entry: none is kept, as there may be
- * millions that an older version wrote. For one thread at a time.
+ * Replays a journal into a job's core. No entry is kept, since an older version may have written
+ * millions. For one thread at a time.
  */
 final class JobJournalReplay {
   private static final Logger LOG = LoggerFactory.getLogger(JobJournalReplay.class);
 
   private final JobConfig config;
   private Job job;
-  private boolean usesSummary; // false: the core itself knows all
-  private JobEvent.Carried summary; // of all entries so far
+  private boolean usesSummary; // false: the core has replayed every entry
+  private JobEvent.Carried summary; // summarizes all entries so far
   private long atNs;
   private int entries;
   private int different;
@@ -36,22 +36,22 @@ final class JobJournalReplay {
     this.summary = new JobEvent.Carried(Generation.NONE, 0, List.of(), List.of(), config.size());
   }
 
-  /** The next one of the journal. */
+  /** Replays the next entry of the journal. */
   void read(Object entry) {
     entries++;
-    if (entry instanceof JournalSnapshot balance) {
-      begin(balance);
+    if (entry instanceof JournalSnapshot snapshot) {
+      begin(snapshot);
     } else {
       replay((JournalEntry) entry);
     }
   }
 
-  private void begin(JournalSnapshot balance) {
+  private void begin(JournalSnapshot snapshot) {
     entries = 1;
-    atNs = balance.carried().atNs();
-    summary = (JobEvent.Carried) balance.carried().event();
+    atNs = snapshot.carried().atNs();
+    summary = (JobEvent.Carried) snapshot.carried().event();
     try {
-      job = JournalSnapshots.job(balance, config);
+      job = JournalSnapshots.job(snapshot, config);
       usesSummary = false;
     } catch (ObjectGraph.ChangedException other) {
       LOG.info(
@@ -69,7 +69,7 @@ final class JobJournalReplay {
   private void replay(JournalEntry entry) {
     atNs = entry.atNs();
     if (usesSummary && config.job().worker().hasStandIns() && beginsMaster(entry.event())) {
-      continueFromSummary(); // as that master has, if it was of this version
+      continueFromSummary(); // as that master did, if it was of this version
     }
     summary = JournalSummary.with(summary, entry.event());
     if (usesSummary) {
@@ -90,17 +90,17 @@ final class JobJournalReplay {
     }
   }
 
-  /** How many there are since the last balance. */
+  /** Returns the number of entries since the last state snapshot. */
   int entries() {
     return entries;
   }
 
-  /** Goes on from the newest entry. */
+  /** Returns a clock that continues from the time of the newest entry. */
   Clock clock() {
     return entries == 0 ? Clock.SYSTEM : Clock.after(atNs);
   }
 
-  /** The core; all entries have been read. */
+  /** Returns the core. Call this after all entries have been read. */
   Job job() {
     if (different > 1) {
       LOG.warn("the decisions of {} more entries differ too", different - 1);

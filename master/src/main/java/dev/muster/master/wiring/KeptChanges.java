@@ -14,8 +14,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Writes a change into the run's {@link ChangeLog}, and marks the checkpoint before the change.
  *
- * @param logPlace the checkpoint location of a named run; the run folder of any other
- * @param checkpoints their folder or URI; empty: in the run folder
+ * @param logPlace the checkpoint location of a named run; the run folder of any other run
+ * @param checkpoints the checkpoints' folder or URI; empty: in the run folder
  * @param writer has one thread, and is awaited before the master ends
  */
 record KeptChanges(RunFolder folder, String logPlace, String checkpoints, Executor writer) {

@@ -11,7 +11,7 @@ import java.util.Queue;
 /**
  * Keeps a leader that may have been replaced from sending commands and leases. Commands wait until
  * a quorum has confirmed this leader again, for example after a stall; if another master leads by
- * then, they are never sent. Any thread.
+ * then, the commands are never sent. Thread-safe.
  */
 public final class LeaderFence implements Transport {
   private record Order(PeerId to, Message message) {}
@@ -30,7 +30,7 @@ public final class LeaderFence implements Transport {
   public synchronized void send(PeerId to, Message message) {
     if (held.isEmpty() && term.alone()) {
       agents.send(to, message);
-    } else if (!(message instanceof ToAgent.Lease)) { // the next beat asks for one again
+    } else if (!(message instanceof ToAgent.Lease)) { // the next heartbeat asks for a lease
       held.add(new Order(to, message));
       if (held.size() == 1) {
         term.whenConfirmed(this::release);

@@ -6,11 +6,11 @@ import dev.muster.protocol.message.ToMaster;
 import java.util.HashSet;
 import java.util.Set;
 
-/** What the job's core hears while its master leads. */
+/** Passes events to the job's core while its master leads. */
 public final class LeaderInbox {
-  /** Where the core is. */
+  /** The running core. */
   public interface Place {
-    /** In order. */
+    /** Passes an event to the core; events keep their order. */
     void tell(JobEvent event);
 
     /** Stops the job's core, which then makes no more decisions. */

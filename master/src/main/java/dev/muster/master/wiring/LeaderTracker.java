@@ -18,8 +18,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Follows who leads the masters' log: has the job's core while this master does, and sends agents
- * to the one that does otherwise. Any thread.
+ * Tracks which master leads the masters' log. It runs the job's core while this master leads, and
+ * otherwise sends agents to the leader. Thread-safe.
  */
 public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
   private static final Logger LOG = LoggerFactory.getLogger(LeaderTracker.class);
@@ -27,7 +27,7 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
   /** Starts the job's core. */
   public interface Cores {
     /**
-     * For a term in which this master leads: brings it to where the log ends.
+     * Starts the core for a term in which this master leads, and replays the log into it.
      *
      * @throws IOException this run cannot begin here (definite)
      */
@@ -42,19 +42,20 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
 
   private final TreeSet<NodeId> linked = new TreeSet<>();
   private final List<Runnable> waiting = new ArrayList<>(); // until a leader is known
-  private volatile NodeLinks server; // null before there is one
+  private volatile NodeLinks server; // null until the server is set
   private volatile Consumer<byte[]> notes = _ -> {};
   private LeaderInbox leading; // null: another master leads, or none
-  private LeaderInbox awaiting; // of a master without rivals, until it leads
+  private LeaderInbox awaiting; // the inbox of a sole master, until that master leads
   private String leader = ""; // empty: not known
 
   /**
    * Creates a tracker that knows no leader yet.
    *
    * @param own address of this master
-   * @param changes runs them one after the other; a start of the core takes its time
-   * @param hopeless told why this master cannot go on
-   * @param fatal told of a broken invariant; must end the process
+   * @param changes runs the changes of leader one after the other; a start of the core may take
+   *     long
+   * @param hopeless notified of why this master cannot continue
+   * @param fatal notified of a broken invariant; must end the process
    */
   public LeaderTracker(
       String own,
@@ -69,7 +70,7 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
     this.fatal = fatal;
   }
 
-  /** Agents are reached by it. Call before the log is opened. */
+  /** Sets the links to the agents. Call before the log is opened. */
   public void serves(NodeLinks by) {
     server = by;
   }
@@ -87,7 +88,7 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
     awaiting = new LeaderInbox();
   }
 
-  // ---- the log says
+  // ---- calls from the log
 
   @Override
   public void leads(SharedLog.Term term) {
@@ -117,7 +118,7 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
   private void lead(SharedLog.Term term) {
     follow("");
     LeaderInbox next;
-    List<NodeId> before = List.of(); // what others say from now on the core hears
+    List<NodeId> before = List.of(); // agents that link later reach the core
     synchronized (this) {
       next = awaiting;
       awaiting = null;
@@ -151,20 +152,20 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
       LOG.warn("this master is no longer the leader: leader={}", other);
       former.end();
     }
-    List<NodeId> all;
+    List<NodeId> nodes;
     synchronized (this) {
       leader = other;
-      all = List.copyOf(linked);
+      nodes = List.copyOf(linked);
     }
     if (!other.isEmpty()) {
-      known(all, other);
+      known(nodes, other);
     }
   }
 
-  /** Sends agents there, who wait for it or had their orders from here. */
-  private void known(List<NodeId> all, String to) {
+  /** Sends to the new leader the agents that wait here, or had their commands from here. */
+  private void known(List<NodeId> nodes, String to) {
     server.announce(to);
-    all.forEach(node -> order(node, new ToAgent.Elsewhere(to)));
+    nodes.forEach(node -> order(node, new ToAgent.Elsewhere(to)));
     List<Runnable> waited;
     synchronized (this) {
       waited = List.copyOf(waiting);
@@ -173,19 +174,19 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
     waited.forEach(Runnable::run);
   }
 
-  // ---- others ask
+  // ---- calls from the other parts of this master
 
-  /** The core while this master leads; null: it does not. */
+  /** Returns the core's inbox while this master leads, and otherwise null. */
   synchronized LeaderInbox leading() {
     return leading == null ? awaiting : leading;
   }
 
-  /** Whether this master does. */
+  /** Whether this master leads. */
   boolean here() {
     return leading() != null;
   }
 
-  /** Its address; empty: not known. */
+  /** Returns the leader's address; empty if it is not known. */
   public synchronized String leader() {
     return leader;
   }
@@ -201,77 +202,77 @@ public final class LeaderTracker implements SharedLog.Listener, LinkHandler {
     task.run();
   }
 
-  /** Lost unless this master leads. */
+  /** Passes an event to the core; the event is dropped unless this master leads. */
   public void tellCore(JobEvent event) {
-    var now = leading();
-    if (now != null) {
-      now.tell(event);
+    var inbox = leading();
+    if (inbox != null) {
+      inbox.tell(event);
     }
   }
 
-  /** Agents look for a master that knows who leads. */
+  /** Disconnects the agents, so that they look for a master that knows the leader. */
   public void sendAway() {
-    List<NodeId> all;
+    List<NodeId> nodes;
     synchronized (this) {
-      all = List.copyOf(linked);
+      nodes = List.copyOf(linked);
     }
-    all.forEach(node -> server.disconnect(node, "this master knows of no leader"));
+    nodes.forEach(node -> server.disconnect(node, "this master knows of no leader"));
   }
 
-  /** To agents that wait here: this master lives, and they hear of another leader at once. */
+  /** Shows the agents that wait here that this master is alive, and names any leader to them. */
   public void sayWhoLeads() {
-    List<NodeId> all;
-    String now;
+    List<NodeId> nodes;
+    String leaderAddress;
     synchronized (this) {
-      all = leading == null ? List.copyOf(linked) : List.of();
-      now = leader;
+      nodes = leading == null ? List.copyOf(linked) : List.of();
+      leaderAddress = leader;
     }
-    server.announce(now);
-    all.forEach(node -> order(node, new ToAgent.Elsewhere(now)));
+    server.announce(leaderAddress);
+    nodes.forEach(node -> order(node, new ToAgent.Elsewhere(leaderAddress)));
   }
 
-  /** Lost unless its agent is linked to this master. */
+  /** Sends a command, which is dropped unless the node's agent is linked to this master. */
   void order(NodeId node, ToAgent order) {
     server.send(PeerId.agent(node), order);
   }
 
-  // ---- agents say
+  // ---- messages of agents
 
   @Override
   public void received(NodeId node, ToMaster message) {
     String other = "";
-    LeaderInbox now;
+    LeaderInbox inbox;
     synchronized (this) {
-      now = leading();
+      inbox = leading();
       if (message instanceof ToMaster.Register) {
         linked.add(node);
         other = leader;
       }
     }
-    if (now != null) {
-      now.received(node, message);
-    } else if (!other.isEmpty()) { // else it waits until a leader is known
+    if (inbox != null) {
+      inbox.received(node, message);
+    } else if (!other.isEmpty()) { // otherwise the agent waits until a leader is known
       order(node, new ToAgent.Elsewhere(other));
     }
   }
 
   @Override
   public void disconnected(NodeId node, String reason) {
-    LeaderInbox now;
+    LeaderInbox inbox;
     synchronized (this) {
       linked.remove(node);
-      now = leading();
+      inbox = leading();
     }
-    if (now != null) {
-      now.lost(node, reason);
+    if (inbox != null) {
+      inbox.lost(node, reason);
     }
   }
 
   /** Stops the job's core, if this master leads. */
   public void end() {
-    var now = leading();
-    if (now != null) {
-      now.end();
+    var inbox = leading();
+    if (inbox != null) {
+      inbox.end();
     }
   }
 }

@@ -9,7 +9,7 @@ import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Where a master's log lives: a thread of its own, which also waits for the disk. */
+/** Runs a master's log on a thread of its own, which also waits for the disk. */
 final class LogThread implements SharedLog.Host {
   private static final Logger LOG = LoggerFactory.getLogger(LogThread.class);
 

@@ -5,8 +5,8 @@ import java.util.List;
 /**
  * The masters of a run.
  *
- * @param own HOST:PORT of this one; in a named run its seat
- * @param all all masters of the run; the list is the same on each
+ * @param own HOST:PORT of this master; in a named run its seat
+ * @param all all masters of the run; the list is the same on each master
  * @param round the round of a named run; otherwise 0
  */
 public record MasterGroup(String own, List<String> all, long round) {
@@ -18,22 +18,22 @@ public record MasterGroup(String own, List<String> all, long round) {
     all = List.copyOf(all);
   }
 
-  /** For masters that are known by their addresses. */
+  /** Creates the group of masters that are known by their addresses. */
   public MasterGroup(String own, List<String> all) {
     this(own, all, 0);
   }
 
-  /** Returns whether the masters are known by seat, as those of a named run are. */
+  /** Returns whether the masters are known by seat, as in a named run. */
   public boolean isSeated() {
     return round > 0;
   }
 
-  /** Returns whether the run has one master for good. */
+  /** Returns whether the run always has one master. */
   public boolean isAlone() {
     return equals(ALONE);
   }
 
-  /** All but this one. */
+  /** Returns all masters but this master. */
   List<String> others() {
     return all.stream().filter(each -> !each.equals(own)).toList();
   }

@@ -16,8 +16,8 @@ final class MasterPort {
    * Binds the port of the run's former master if it is free, because agents look there first.
    * Otherwise it binds any port, which the agents of this host read from {@code master.json}.
    *
-   * @param listen with a port that is not 0 and not the former one, only that port is tried
-   * @param former 0 to bind exactly {@code listen}
+   * @param listen if its port is neither 0 nor the former port, only that port is tried
+   * @param former the former master's port; 0 to bind exactly {@code listen}
    */
   static LinkServer bind(
       InetSocketAddress listen,

@@ -32,18 +32,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What masters say to each other beside their log: the reports of the one that leads, which all
- * have in their run folders, and what operators on any of their hosts want of it. Any thread.
+ * Carries the messages between masters that are not part of their log: the leader's reports, which
+ * all masters keep in their run folders, and the requests of operators on any master's host.
+ * Thread-safe.
  */
 final class MasterRelay implements Operator, RunReport.Outlet {
   private static final Logger LOG = LoggerFactory.getLogger(MasterRelay.class);
   private static final int ANSWER_SECONDS = 10;
 
-  /** What a worker printed is wanted; {@code by} is the address of the master that asks. */
+  /** A request for a worker's output; {@code by} is the address of the master that asks. */
   record Wanted(
       String by, long request, String worker, boolean errors, long from, @Nullable Boolean stack) {}
 
-  /** A request to end the run; the ranks of a plain command hear the signal, unless it is 0. */
+  /** A request to end the run; the ranks of an unmanaged command get the signal, unless it is 0. */
   record Stop(int signal, String reason) {}
 
   /** A piece of a worker's output, or why there is none. */
@@ -55,7 +56,7 @@ final class MasterRelay implements Operator, RunReport.Outlet {
   private final Answers answers;
   private final WorkerOutputRequests outputs;
   private final SharedTokens tokens; // null if the master is alone
-  private final FolderSettings settings; // null unless it is alone
+  private final FolderSettings settings; // null unless the master is alone
   private final AtomicLong requests = new AtomicLong();
   private final Map<Long, CompletableFuture<byte[]>> awaited = new ConcurrentHashMap<>();
   private volatile RunReport report;
@@ -63,8 +64,8 @@ final class MasterRelay implements Operator, RunReport.Outlet {
   /**
    * Creates the relay of one master.
    *
-   * @param own its address
-   * @param links to the others
+   * @param own this master's address
+   * @param links the links to the other masters
    * @param answers the core's answers to operators
    * @param outputs asks agents that are linked to this master
    */
@@ -90,31 +91,31 @@ final class MasterRelay implements Operator, RunReport.Outlet {
     report = ofMaster;
   }
 
-  /** Another one says this, which is no message of the log. */
-  void said(Subject subject, byte[] whole) {
+  /** Handles a message of another master that does not belong to the log. */
+  void said(Subject subject, byte[] message) {
     try {
       switch (subject) {
-        case EVENT -> report.relay(RunJson.value(whole, Event.class));
-        case PROGRESS -> report.publish(RunJson.value(whole, Progress.class));
-        case RESULT -> report.relay(RunJson.value(whole, Result.class));
-        case STOP -> stop(RunJson.value(whole, Stop.class));
-        case CHECKPOINT -> answers.checkpoint(text(whole));
-        case REPLACE, DRAIN -> act(subject, text(whole));
-        case OUTPUT_WANTED -> read(RunJson.value(whole, Wanted.class));
-        case TOKENS -> tokens.decide(whole);
-        case OUTPUT -> told(RunJson.value(whole, Piece.class));
-        default -> {} // it lives
+        case EVENT -> report.relay(RunJson.value(message, Event.class));
+        case PROGRESS -> report.publish(RunJson.value(message, Progress.class));
+        case RESULT -> report.relay(RunJson.value(message, Result.class));
+        case STOP -> stop(RunJson.value(message, Stop.class));
+        case CHECKPOINT -> answers.checkpoint(text(message));
+        case REPLACE, DRAIN -> act(subject, text(message));
+        case OUTPUT_WANTED -> read(RunJson.value(message, Wanted.class));
+        case TOKENS -> tokens.decide(message);
+        case OUTPUT -> told(RunJson.value(message, Piece.class));
+        default -> {} // a heartbeat
       }
-    } catch (IOException strange) {
+    } catch (IOException unreadable) {
       LOG.warn(
           "ignored an unreadable message from another master: subject={} cause={}",
           subject,
-          strange.toString());
+          unreadable.toString());
     }
   }
 
-  private static String text(byte[] whole) {
-    return new String(whole, StandardCharsets.UTF_8);
+  private static String text(byte[] message) {
+    return new String(message, StandardCharsets.UTF_8);
   }
 
   private static byte[] bytes(String text) {
@@ -146,12 +147,12 @@ final class MasterRelay implements Operator, RunReport.Outlet {
 
   @Override
   public void close() {
-    // the links have their own end
+    // the links are closed separately
   }
 
   // ---- operators on this host
 
-  /** Sends a stop request to the leader or, if there is none, to the next one. */
+  /** Sends a stop request to the leader or, if there is none, to the next leader. */
   void stop(Stop stop) {
     who.whenKnown(() -> {
       if (!who.here()) {
@@ -188,7 +189,7 @@ final class MasterRelay implements Operator, RunReport.Outlet {
     }
   }
 
-  /** What an operator wants of a worker or of a node; only a master that leads can do it. */
+  /** Replaces a worker or drains a node for an operator, which only the leader can do. */
   private void act(Subject subject, String text) {
     var whom = text.substring(0, text.indexOf('\n'));
     var reason = text.substring(whom.length() + 1);
@@ -301,7 +302,9 @@ final class MasterRelay implements Operator, RunReport.Outlet {
     return replaceTokens(false, reason);
   }
 
-  /** Among several masters, the leader writes the new tokens into the log, which all read. */
+  /**
+   * Among several masters, the leader writes the new tokens into the log, which all masters read.
+   */
   private CompletionStage<Answer> replaceTokens(boolean rotate, String reason) {
     if (settings != null) {
       return CompletableFuture.completedFuture(settings.replaceTokens(rotate, reason));

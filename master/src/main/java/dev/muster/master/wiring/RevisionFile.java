@@ -14,12 +14,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The newest revision that has trained, for masters without the journal that has it, such as those
- * of a named run's next round. It is stored in the run folder. A named run has that of its record
- * there, and stores a newer one as a {@link SignedRevision}.
+ * Stores the newest revision that has trained, for masters whose journal lacks it, such as the
+ * masters of a named run's next round. The file is in the run folder. In a named run, that file has
+ * the revision of the run's record, and a newer revision is stored as a {@link SignedRevision}.
  *
- * @param place the checkpoint location of a named run; the run folder of any other
- * @param key null unless the run is a named one; the same holds for {@code runId}
+ * @param place the checkpoint location of a named run; the run folder of any other run
+ * @param key null unless the run is named; the same holds for {@code runId}
  */
 record RevisionFile(RunFolder folder, String place, StorageKey key, String runId) {
   private static final Logger LOG = LoggerFactory.getLogger(RevisionFile.class);
@@ -38,15 +38,15 @@ record RevisionFile(RunFolder folder, String place, StorageKey key, String runId
   }
 
   Revision read() throws IOException {
-    var own = inFolder();
+    var local = inFolder();
     if (key == null) {
-      return own;
+      return local;
     }
     var stored = signed().read();
     if (stored.isEmpty()) {
       LOG.warn("{} place={}", SignedRevision.REFUSAL, place);
     }
-    return stored.filter(found -> found.number() > own.number()).orElse(own);
+    return stored.filter(revision -> revision.number() > local.number()).orElse(local);
   }
 
   private SignedRevision signed() throws IOException {

@@ -57,10 +57,10 @@ import java.util.function.Consumer;
 import org.apache.pekko.actor.typed.ActorSystem;
 
 /**
- * A master in a process of its own. The journal is the log of the run's masters, be they one or
- * several, and its leader runs the job's core ({@link LeaderTracker}). Followers forward operators'
- * requests, and keep the leader's reports in their run folders ({@link MasterRelay}). Several
- * masters are members of a {@link MasterCluster}.
+ * A master in a process of its own. The journal is the log of the run's masters, whether there is
+ * one or several, and its leader runs the job's core ({@link LeaderTracker}). Followers forward
+ * operators' requests, and keep the leader's reports in their run folders ({@link MasterRelay}).
+ * Several masters are members of a {@link MasterCluster}.
  */
 public final class RunningMaster {
   private static final String VERSION = "0.1.0";
@@ -77,12 +77,12 @@ public final class RunningMaster {
   private final JobConfig config;
   private final JobConfig wanted;
   private final MasterGroup group;
-  private final Seat seat; // null unless the run is a named one
+  private final Seat seat; // null unless the run is named
   private final Consumer<Throwable> fatal;
   private final ActorSystem<Void> system;
   private final ExecutorService changes =
       Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("lead").factory());
-  private final ExecutorService rehearsals =
+  private final ExecutorService warmUps =
       Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("rehearsal").factory());
   private final ExecutorService relayed = // Raft does not wait while a long report is parsed.
       Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("relay").factory());
@@ -100,7 +100,7 @@ public final class RunningMaster {
   private final CompletableFuture<Result> result = new CompletableFuture<>();
   private final long startedNs = System.nanoTime();
   private volatile MasterFile file;
-  private volatile boolean resumes; // a run that had ended, until a leader has taken it up
+  private volatile boolean resumes; // the run had ended, and no leader has resumed it yet
   private LinkServer server;
   private MasterLinks links;
   private MasterRelay others;
@@ -140,13 +140,14 @@ public final class RunningMaster {
   }
 
   /**
-   * Starts, or goes on with what the run folder has of the log.
+   * Starts a master, which continues any log that the run folder holds.
    *
-   * @param config as the run was started
-   * @param wanted the same, but maybe of another size now
+   * @param config the configuration with which the run was started
+   * @param wanted the same configuration, possibly with another size
    * @param listen other hosts join there with a token, unless the master is alone on loopback
-   * @param founding the token that makes the authority of a new run; null: chance does
-   * @param fatal told of a broken invariant; must end the process
+   * @param founding the token from which a new run's certificate authority is derived; null: a
+   *     random secret is used
+   * @param fatal notified of a broken invariant; must end the process
    * @throws IOException the address, the secret or the folder cannot be used (definite)
    */
   public static RunningMaster start(
@@ -284,8 +285,8 @@ public final class RunningMaster {
   }
 
   /**
-   * Returns whether the user wants the run to go on although it has ended. One of several masters
-   * may also have been away while the others ended it.
+   * Returns whether the user wants the run to resume although it has ended. One of several masters
+   * may also have been away while the other masters ended the run.
    */
   private boolean isResumed() {
     if (group.isAlone()) {
@@ -303,26 +304,26 @@ public final class RunningMaster {
   }
 
   private void received(Subject subject, byte[] marked) {
-    links.ofOwnRound(marked).ifPresent(whole -> said(subject, whole));
+    links.ofOwnRound(marked).ifPresent(message -> said(subject, message));
   }
 
-  private void said(Subject subject, byte[] whole) {
+  private void said(Subject subject, byte[] message) {
     if (subject == Subject.PROGRESS) {
-      resumes = false; // an end that comes after this is a new one
+      resumes = false; // an end that comes after this is a new end
     }
     var opened = log;
     if (subject == Subject.CLUSTER) {
-      cluster.received(whole);
+      cluster.received(message);
     } else if (subject != Subject.LOG) {
-      relayed.execute(() -> others.said(subject, whole));
+      relayed.execute(() -> others.said(subject, message));
     } else if (opened != null) {
-      opened.received(whole);
+      opened.received(message);
     }
   }
 
-  /** Checks periodically whether to keep waiting for a leader, and tells agents which it is. */
+  /** Checks periodically whether to keep waiting for a leader, and names the leader to agents. */
   private void look(
-      IsolationTimeout solitude, LeaderlessTimeout leaderless, StandbyWarmUp understudy) {
+      IsolationTimeout isolation, LeaderlessTimeout leaderless, StandbyWarmUp warmUp) {
     if (result.isDone()) {
       return;
     }
@@ -341,11 +342,11 @@ public final class RunningMaster {
       who.sendAway();
     }
     who.sayWhoLeads();
-    if (understudy.isDue(nowNs, led && !who.here())) {
-      log.entries().thenAcceptAsync(understudy::rehearse, rehearsals);
+    if (warmUp.isDue(nowNs, led && !who.here())) {
+      log.entries().thenAcceptAsync(warmUp::rehearse, warmUps);
     }
     boolean settled = links.isEmpty() && who.here() && nowNs - startedNs > ROUND_START.toNanos();
-    solitude
+    isolation
         .look(nowNs, led, links.nobodyListens())
         .filter(_ -> seat == null) // the supervisor of a seat decides when to give up
         .ifPresentOrElse(
@@ -354,7 +355,7 @@ public final class RunningMaster {
                 checks.schedule(
                     system,
                     settled ? SOLE_LOOK : LOOK,
-                    () -> look(solitude, leaderless, understudy)));
+                    () -> look(isolation, leaderless, warmUp)));
   }
 
   private LeaderInbox.Place lead(SharedLog.Term term) throws IOException {
@@ -448,18 +449,18 @@ public final class RunningMaster {
   /**
    * Asks for the end of the job; its result comes later.
    *
-   * @param signal the number of the signal for the ranks of a plain command; 0: as always
+   * @param signal the number of the signal for the ranks of an unmanaged command; 0: the default
    */
   public void stop(int signal, String reason) {
     others.stop(new MasterRelay.Stop(signal, reason));
   }
 
-  /** From now on it tells this outlet, too, what happens. */
+  /** Adds an outlet for the run's reports. */
   public void tell(RunReport.Outlet outlet) {
     report.add(outlet);
   }
 
-  /** Completes once {@code result.json} is written; fails when this master cannot go on. */
+  /** Completes once {@code result.json} is written; fails when this master cannot continue. */
   public CompletableFuture<Result> result() {
     return result;
   }
@@ -477,7 +478,7 @@ public final class RunningMaster {
     cluster.close();
     who.end();
     changes.shutdown();
-    rehearsals.shutdown();
+    warmUps.shutdown();
     links.close("this master ends");
     final var unbound = server.close("this master ends").toCompletableFuture();
     log.close().toCompletableFuture().join();

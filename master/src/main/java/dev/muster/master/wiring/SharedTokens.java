@@ -16,13 +16,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The tokens that all masters of a run take: a note in their log has them, which the one that leads
- * replaces and each writes into its run folder. Any thread.
+ * The tokens that all masters of a run accept. They are a note in the masters' log, which the
+ * leader replaces and each master writes into its run folder. Thread-safe.
  */
 final class SharedTokens implements Handshake.Desk {
   private static final Logger LOG = LoggerFactory.getLogger(SharedTokens.class);
 
-  /** As the log has them. */
+  /** The valid tokens, as the log stores them. */
   record InForce(List<String> tokens) {
     static InForce of(List<Token> tokens) {
       return new InForce(tokens.stream().map(Token::text).toList());
@@ -38,22 +38,23 @@ final class SharedTokens implements Handshake.Desk {
 
   private final Admissions admissions;
   private final BooleanSupplier led;
-  private SharedLog.Term term; // the newest of this master; null: it has not led
-  private Wish wish; // the newest; null: no caller waits
-  private InForce inForce; // null: this master does not know it yet
+  private SharedLog.Term term; // this master's newest term; null: it has not led
+  private Wish wish; // the newest request; null: no caller waits
+  private InForce inForce; // null: this master does not know the valid tokens yet
 
   /**
    * Creates one master's view of the tokens.
    *
    * @param admissions the admissions in this master's run folder
-   * @param led whether it knows who leads: else it may have missed that a token was withdrawn
+   * @param led whether this master knows the leader; otherwise it may have missed that a token was
+   *     withdrawn
    */
   SharedTokens(Admissions admissions, BooleanSupplier led) {
     this.admissions = admissions;
     this.led = led;
   }
 
-  /** This master does: those of its folder are in force if the log has none. */
+  /** This master leads. The tokens of its run folder are in force if the log has no note. */
   synchronized void leads(SharedLog.Term next) throws IOException {
     term = next;
     if (next.note().length == 0) {
@@ -61,7 +62,7 @@ final class SharedTokens implements Handshake.Desk {
     }
   }
 
-  /** The log says which are in force. */
+  /** The log reports which tokens are in force. */
   synchronized void noted(byte[] note) {
     try {
       var now = RunJson.value(note, InForce.class);
@@ -85,15 +86,15 @@ final class SharedTokens implements Handshake.Desk {
    * Asks the leader to replace the tokens in force.
    *
    * @param tokens the new tokens; if empty, no new host may join
-   * @param ask tells the master that leads
-   * @return completes once this master accepts them; until then the outcome is unknown
+   * @param ask sends the request to the leader
+   * @return completes once this master accepts the new tokens; until then the outcome is unknown
    */
   CompletionStage<Answer> replace(List<Token> tokens, Asking ask) {
     var wanted = InForce.of(tokens);
     var done = new CompletableFuture<Answer>();
     synchronized (this) {
       wish = new Wish(wanted, done);
-      fulfil(); // when they are in force already
+      fulfil(); // the tokens may be in force already
     }
     try {
       ask.leader(RunJson.bytes(wanted));
@@ -103,19 +104,19 @@ final class SharedTokens implements Handshake.Desk {
     return done;
   }
 
-  /** How the master that leads hears of it. */
+  /** Sends a request for other tokens to the leader. */
   interface Asking {
     void leader(byte[] wanted);
   }
 
-  /** Lost unless this master leads. */
+  /** Writes the wanted tokens to the log; the request is dropped unless this master leads. */
   synchronized void decide(byte[] wanted) {
     if (term != null) {
       term.note(wanted);
     }
   }
 
-  /** One more, which is not in force yet. */
+  /** Returns a new token, which is not in force yet. */
   Token another() {
     return admissions.another();
   }

@@ -9,9 +9,9 @@ import java.util.Optional;
 
 /**
  * A named run's last reload, beside its checkpoints. The seat holders soon copy it into the run's
- * record, after which deleting it or putting back an older one changes nothing.
+ * record, after which deleting the file or putting back an older file changes nothing.
  *
- * @param runId tells the run from an earlier one with its name and token
+ * @param runId tells the run from an earlier run with the same name and token
  */
 public record SignedRevision(SmallFiles files, StorageKey key, String runId) {
   /** The name of the file. */

@@ -14,7 +14,10 @@ public final class TermJournal implements Journal {
     this.term = term;
   }
 
-  /** What counted when the term began, oldest first. Call it before anything is appended. */
+  /**
+   * Reads the entries that were committed when the term began, oldest first. Call this before
+   * anything is appended.
+   */
   public void read(Consumer<Object> entries) {
     term.entries().forEach(entry -> entries.accept(codec.decode(entry)));
   }

@@ -14,9 +14,9 @@ import org.apache.pekko.actor.typed.javadsl.Adapter;
 /** The shell of the job's core for a term in which this master leads. */
 record TermShell(ActorRef<JobEvent> core) implements LeaderInbox.Place {
   /**
-   * Brings the core to where the log ends.
+   * Starts the core, and replays the log into it.
    *
-   * @param ifEmpty what precedes the start if the log has no entry
+   * @param ifEmpty the events that precede the start if the log has no entry
    */
   static TermShell start(
       ActorSystem<?> system,

@@ -29,7 +29,9 @@ import java.util.Random;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
-/** The masters of a new round have an empty journal, and the agents of the former one live. */
+/**
+ * The masters of a new round have an empty journal, and the agents of the former round are alive.
+ */
 class AdoptionTest {
   private static final NodeId A = new NodeId("a");
   private static final NodeId B = new NodeId("b");
@@ -189,7 +191,7 @@ class AdoptionTest {
 
   @Test
   void givenNoGroupYet_whenUnlistedNodeBringsMember_thenTrainingContinuesFromItsStep() {
-    for (var listed : List.of(A, C)) { // one that has lost its member, and a stranger
+    for (var listed : List.of(A, C)) { // a node that has lost its member, and an unknown node
       var job = round(2, listed);
       job.registers(listed, Generation.NONE, NodeHistory.NONE, List.of());
       member(job, B, FOURTH, 500);
@@ -262,7 +264,7 @@ class AdoptionTest {
 
   /**
    * The former masters had left node a out and trained on with b and c. Any node may come first,
-   * and one may be gone.
+   * and one node may be gone.
    */
   @Test
   void givenAnyOrderAndLoss_thenTheNextGroupStartsAtTheNewestStepThatLives() {

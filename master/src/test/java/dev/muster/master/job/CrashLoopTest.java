@@ -36,7 +36,7 @@ class CrashLoopTest {
     job.passes(2 * SECOND);
   }
 
-  /** Ends the newest process, and waits for the next one. */
+  /** Ends the newest process, and waits for the next process. */
   private void kill(Exit exit, long generation, long step, ExitEvidence evidence) {
     final int launched = job.launched().size();
     var in = new Generation(generation);

@@ -33,7 +33,7 @@ final class DrivenStandIns {
    * Creates the stand-ins of all nodes.
    *
    * @param started gets each worker whose process starts
-   * @param signalled gets each whose process is asked to end
+   * @param signalled gets each worker whose process is asked to end
    */
   DrivenStandIns(
       BiConsumer<NodeId, ToMaster> tell, List<WorkerId> started, List<WorkerId> signalled) {

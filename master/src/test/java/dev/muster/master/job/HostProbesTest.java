@@ -28,7 +28,7 @@ class HostProbesTest {
           node, new ToMaster.WorkerReady(new WorkerId(node, 0), 1, "tokens", false, node + ":0"));
     }
     job.trains(10);
-    job.passes(SECOND); // they find the way to each other
+    job.passes(SECOND); // the hosts learn how to reach each other
   }
 
   private void othersEnd(boolean inDoubt) {
@@ -86,7 +86,7 @@ class HostProbesTest {
     assertThat(job.differentInReplay()).isEmpty();
   }
 
-  /** Its host answers, as its agent only looks for the master a little longer. */
+  /** The node's host answers, since the agent only looks for the master a little longer. */
   @Test
   void givenAnAgentThatFindsTheNextMasterLate_thenItHasItsTime() {
     job.masterReplaced(job.journaled());

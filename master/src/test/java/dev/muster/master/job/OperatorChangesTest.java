@@ -11,7 +11,7 @@ import dev.muster.protocol.message.ToMaster;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** Operators pause a job, let it go on, and change its size while it trains. */
+/** Operators pause a job, resume it, and change its size while it trains. */
 class OperatorChangesTest {
   private static final NodeId NODE = new NodeId("n0");
   private static final WorkerId FIRST = new WorkerId(NODE, 0);

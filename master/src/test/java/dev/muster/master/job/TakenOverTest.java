@@ -16,7 +16,7 @@ import java.util.List;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
-/** A master is gone and its agents are not: the next one finds a group that trains. */
+/** A master is gone and its agents are not: the next master finds a group that trains. */
 class TakenOverTest {
   private static final Generation FIRST = new Generation(1);
   private static final NodeId ONE = new NodeId("a");
@@ -91,7 +91,7 @@ class TakenOverTest {
     assertThat(job.revoked(ONE)).as(job.notes()).isEqualTo(FIRST);
   }
 
-  /** No step commits without a rank of it. */
+  /** No step commits without a rank of the missing node. */
   @Test
   void givenANodeThatFindsTheMasterLate_whenTheGroupMakesStepsMeanwhile_thenItIsAwaited() {
     var job = trains();
@@ -132,7 +132,7 @@ class TakenOverTest {
     assertThat(job.latestForm().startStep()).as(job.notes()).isEqualTo(21);
   }
 
-  /** Who was lent what is in no journal. */
+  /** The leases of data ranges are in no journal. */
   @Test
   void givenRangesOfTheFormerMaster_whenAMemberWantsTheNext_thenAnotherGroupBegins() {
     var job = trains();
@@ -147,7 +147,7 @@ class TakenOverTest {
     assertThat(job.differentInReplay()).isEmpty();
   }
 
-  /** The order to halt went out, and its master before it had written down why. */
+  /** The master sent the command to halt, and died before it had journaled the reason. */
   @Test
   void givenMembersThatStand_whenNobodyKnowsThatTheJobWasToEnd_thenTheyTrainOnInAnotherGroup() {
     var job = trains();

@@ -17,7 +17,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** What the test cluster's Slurm lacks. SlurmReplacementTest has the real one. */
+/** Covers what the test cluster's Slurm lacks. SlurmReplacementTest uses a real Slurm. */
 class SlurmSchedulerTest {
   private static final SchedulerOrder SUBMIT = new SchedulerOrder.Submit(false, List.of(), "");
 

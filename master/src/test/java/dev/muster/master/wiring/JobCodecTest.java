@@ -19,7 +19,7 @@ class JobCodecTest {
   private static final JournalEntry ENTRY =
       new JournalEntry(7, new JobEvent.StopRequested("enough"), List.of("a: b"));
 
-  /** Type number to what stands there: components with their types, or constants. */
+  /** Maps each type number to its components with their types, or to its constants. */
   private static Map<Integer, List<String>> table(String shapes) {
     var table = new TreeMap<Integer, List<String>>();
     shapes
@@ -42,7 +42,8 @@ class JobCodecTest {
     }
     var now = table(RecordSchemas.current(JobJournal.registrations()).text());
     assertThat(then).hasLineCount(100);
-    // A journal of that version holds no order to launch, and a reader skips what later ones hold.
+    // A journal of that version holds no order to launch, and a reader skips the field that later
+    // journals have.
     then = then.replace("102 worker:21 place:103?", "102 worker:21");
     table(then)
         .forEach((type, words) ->

@@ -14,7 +14,7 @@ import org.junit.jupiter.api.Test;
 class LeaderFenceTest {
   private static final PeerId NODE = PeerId.agent(new NodeId("a"));
 
-  /** Confirmed, or not, as the test says. */
+  /** A term that the test confirms or leaves unconfirmed. */
   private static final class Term implements SharedLog.Term {
     private final List<Runnable> waiting = new ArrayList<>();
     private boolean alone = true;

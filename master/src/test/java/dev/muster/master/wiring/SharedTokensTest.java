@@ -20,7 +20,7 @@ import org.junit.jupiter.api.io.TempDir;
 class SharedTokensTest {
   private static final byte[] KEY = new CertificateApplicant().publicKey();
 
-  /** What the masters' log has, and who hears of it. */
+  /** The note in the masters' log, and the masters that receive it. */
   private final class Term implements SharedLog.Term {
     private final byte[] before = note;
 
@@ -75,7 +75,7 @@ class SharedTokensTest {
     other = master("other");
   }
 
-  /** With an empty disk. */
+  /** Returns a master with an empty disk. */
   private SharedTokens master(String name) throws IOException {
     var run = new RunFolder(Files.createDirectory(folder.resolve(name)));
     founding.secretOfRun().orElse(Secret.random()).write(run.secret());
@@ -111,7 +111,7 @@ class SharedTokensTest {
     assertThat(takes(one, next)).isTrue();
   }
 
-  /** It has the token that founded the run, and nothing else. */
+  /** The master has the token that founded the run, and nothing else. */
   @Test
   void givenAMasterThatComesBackWithAnEmptyDisk_thenItTakesNobodyBeforeItKnowsTheTokens()
       throws IOException {

@@ -22,10 +22,10 @@ import java.util.Optional;
 
 /**
  * Charges failures to the restart budget of a job, and knows which of them was the first cause: the
- * earliest one whose step training has not passed since.
+ * earliest failure whose step training has not passed since.
  */
 public final class FailureAccounting {
-  /** In the trace of a first cause, before the newest failure that has followed it. */
+  /** In the trace of a first cause, this text introduces the newest later failure. */
   private static final String LAST = "the last failure: ";
 
   private final JobView job;
@@ -35,8 +35,8 @@ public final class FailureAccounting {
   private final CheckpointLedger ledger;
   private final Unexplained unexplained = new Unexplained();
   private RestartBudget budget;
-  private FirstCause firstCause; // null: nothing failed, or it is of no matter
-  private Generation blamed = Generation.NONE; // of the newest failure
+  private FirstCause firstCause; // null: nothing failed, or the failure does not matter
+  private Generation blamed = Generation.NONE; // the generation of the newest failure
   private boolean ranksCanResume; // as the evidence of some exit has shown
 
   /**
@@ -65,7 +65,7 @@ public final class FailureAccounting {
     return RestartBudget.of(RestartBudget.Limits.of(job.spec()));
   }
 
-  /** The user has mended something: nothing is held against the job. */
+  /** Restores the full budget when the user resumes a job that had ended. */
   void forget() {
     budget = full();
     restarts.forget();
@@ -78,7 +78,7 @@ public final class FailureAccounting {
     firstCause = null;
   }
 
-  /** This is why the job does not succeed. */
+  /** Records why the job does not succeed. */
   void cause(FirstCause cause) {
     firstCause = cause;
   }
@@ -95,9 +95,9 @@ public final class FailureAccounting {
   }
 
   /**
-   * Books a failure; the verdict says whether the job goes on.
+   * Charges a failure; the verdict says whether the job continues.
    *
-   * @param begins whether nothing of this job can have got anywhere yet
+   * @param begins whether the job is still in its first start, without a committed step
    */
   Verdict charge(Failure failure, String text, boolean begins, Effects<JobEvent> fx) {
     var verdict = restarts.judge(ownError(budget.charge(failure, begins), failure), failure, fx);
@@ -163,7 +163,7 @@ public final class FailureAccounting {
     firstCause = with(firstCause, firstCause.text(), same ? first : first + last);
   }
 
-  /** Added arguments are the first suspect when a script that ran before does not get going. */
+  /** Added arguments are the first suspect when a script that ran before fails at its start. */
   private String resumeAdvice(Failure failure) {
     var worker = job.spec().worker();
     String arguments = worker.environment().get("MUSTER_RESUME_ARGS");
@@ -177,8 +177,8 @@ public final class FailureAccounting {
   }
 
   /**
-   * The step it happened in: the one after the last committed; -1 when it was in no group, or steps
-   * are unknown.
+   * Returns the step of a failure, which follows the last committed step; -1 if the worker was in
+   * no group, or steps are unknown.
    */
   private long stepOf(Failure failure) {
     return failure.rank() < 0 || failure.step() < 0
@@ -186,7 +186,7 @@ public final class FailureAccounting {
         : Math.min(failure.step() + 1, job.spec().steps());
   }
 
-  /** The user's own errors would come back at any interval. */
+  /** The failure rate excludes the user's own errors, which would recur at any save interval. */
   private void countAsFailure(Failure failure) {
     if (failure.kind() == FailureKind.INFRASTRUCTURE || failure.kind() == FailureKind.HANG) {
       exposure.failed();
@@ -202,8 +202,8 @@ public final class FailureAccounting {
   }
 
   /**
-   * An agent tells late how a worker ended: charges it to what it was. Empty: it does not explain
-   * anything.
+   * Charges a failure again by its actual kind when an agent reports the exit late. Returns empty
+   * if the exit explains no earlier failure.
    */
   Optional<Verdict> explained(ToMaster.WorkerExited exited, Effects<JobEvent> fx) {
     return unexplained
@@ -231,7 +231,7 @@ public final class FailureAccounting {
     exposure.mistaken();
     countAsFailure(actual);
     if (firstCause != null && !firstCause.trace().contains(LAST)) {
-      firstCause = null; // it was the assumed failure
+      firstCause = null; // the first cause was the assumed failure
     }
     blame(
         actual,

@@ -13,16 +13,16 @@ import dev.muster.protocol.run.JobDetail.Doing;
 import java.util.List;
 
 /**
- * What is between the last step and the end: each rank tells what it has come to, rank 0 evaluates,
- * and the checkpoint of the step gets to storage.
+ * Tracks the time between the last step and the job's end: each rank reports its result, rank 0
+ * evaluates, and the checkpoint of the step reaches storage.
  */
 public final class FinalStepResults {
-  /** Storage that takes longer holds the hosts, which cost more than the last steps. */
+  /** A longer wait for storage would hold the hosts, which cost more than the last steps. */
   static final long CHECKPOINT_NS = 300_000_000_000L;
 
   private static final String LAST_CHECKPOINT = "last-checkpoint";
 
-  /** Follows the digest of a rank whose script may have given it other parameters than the rest. */
+  /** Follows the digest of a rank whose parameters may differ from the other ranks' on purpose. */
   private static final String OWN = "/own";
 
   private final JobView job;
@@ -37,7 +37,7 @@ public final class FinalStepResults {
   /**
    * No rank has made the last step yet.
    *
-   * @param fleet told who is through
+   * @param fleet notified of the workers that have finished
    */
   public FinalStepResults(
       JobView job, StepProgress steps, Fleet fleet, StatusLine status, AnomalyLog anomalies) {
@@ -55,9 +55,10 @@ public final class FinalStepResults {
   }
 
   /**
-   * A rank of the newest group has made the last step; rank 0 says so once it has evaluated.
+   * A rank of the newest group has made the last step; rank 0 reports the step once it has
+   * evaluated.
    *
-   * @return false: its group is over, and it finishes again in the next one
+   * @return false if the rank's group is over, so that the rank finishes again in the next group
    */
   boolean told(ToMaster.WorkerFinished message, Effects<JobEvent> fx) {
     steps.reached(message.step());
@@ -78,16 +79,16 @@ public final class FinalStepResults {
     return true;
   }
 
-  /** Data-parallel ranks hold the same parameters; a difference is a defect and is said loudly. */
+  /** Data-parallel ranks hold the same parameters; a difference is a defect and is reported. */
   private void checkDigest(ToMaster.WorkerFinished message, Effects<JobEvent> fx) {
     if (trained != null && !digestOf(trained).equals(digestOf(message))) {
       fx.note(
           "parameters.differ",
           "parameters differ: worker=%s digest=%s, worker=%s digest=%s"
               .formatted(trained.worker(), digestOf(trained), message.worker(), digestOf(message)));
-      boolean known = mustAgree(trained) && mustAgree(message);
+      boolean bothMustAgree = mustAgree(trained) && mustAgree(message);
       boolean compared = job.spec().checks().replicas() > 0;
-      if (known && compared && trained.generation().equals(message.generation())) {
+      if (bothMustAgree && compared && trained.generation().equals(message.generation())) {
         anomalies.doubt(
             "the ranks' parameters differ after the last step. If that is intended, set"
                 + " muster.checks.replicas=0",
@@ -111,7 +112,7 @@ public final class FinalStepResults {
     }
   }
 
-  /** Whether members of the group are through, so that there is nothing more to commit. */
+  /** Whether members of the group have finished, so that there is nothing more to commit. */
   boolean begun() {
     return job.grouped() && fleet.count().finishedMembers() > 0;
   }
@@ -120,15 +121,15 @@ public final class FinalStepResults {
     return evaluated != null;
   }
 
-  /** Whether other members of a group that lives are still to tell their digest. */
+  /** Whether other members of a living group have yet to report their digest. */
   boolean othersAwaited() {
     return job.grouped() && fleet.count().open() > 0;
   }
 
   /**
-   * All is done but the checkpoint.
+   * Begins to wait for the last checkpoint, which is all that remains.
    *
-   * @return whether that is news
+   * @return whether the wait begins with this call
    */
   boolean awaitCheckpoint(Effects<JobEvent> fx) {
     if (awaitsCheckpoint) {
@@ -140,7 +141,9 @@ public final class FinalStepResults {
     return true;
   }
 
-  /** Also after a change of masters, whose timers are gone. */
+  /**
+   * Starts the timer of the last checkpoint, again after a change of master, which loses timers.
+   */
   void limitCheckpoint(Effects<JobEvent> fx) {
     if (awaitsCheckpoint) {
       fx.timer(LAST_CHECKPOINT, CHECKPOINT_NS, new JobEvent.LastCheckpointOverdue());

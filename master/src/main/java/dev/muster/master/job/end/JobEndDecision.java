@@ -19,14 +19,14 @@ import dev.muster.protocol.run.JobDetail.Doing;
 import java.util.function.Consumer;
 
 /**
- * Decides when a job is over, and how: its last step, a spent budget, a request. What its workers
- * hold is saved first; then {@link JobShutdown} ends them.
+ * Decides when a job is over, and how: its last step, a spent budget, a request. The workers' state
+ * is saved first; then {@link JobShutdown} ends the workers.
  */
 public final class JobEndDecision {
   /** The status of a job whose end waits until Muster has saved its state. */
   public static final String SAVING = "the job ends once its last step is saved";
 
-  /** What memory holds is of no use to a job that has its last step. */
+  /** The time limit for an end that saves nothing, as for a job that has its last step. */
   private static final long SAVES_NOTHING = 0;
 
   private final JobState state;
@@ -42,13 +42,14 @@ public final class JobEndDecision {
   private StopDeadline stop; // null: no stop has been requested
   private ToMaster.Anomaly plannedExit; // null: no group has announced one
 
-  /** Told once all is saved; null: the job ends. */
+  /** Runs after a save for leaving nodes; null: the job ends after the save. */
   private transient Consumer<Effects<JobEvent>> leavers;
 
   /**
    * Creates the decision for a job with no stop requested yet.
    *
-   * @param salvage brings the newest step to storage; to tell {@link #saved} when it is over
+   * @param salvage brings the newest step to storage; must call {@link #saved} when the save is
+   *     over
    */
   public JobEndDecision(
       JobState state,
@@ -73,7 +74,7 @@ public final class JobEndDecision {
     this.closing = closing;
   }
 
-  /** Goes on with a job that had ended without its last step; the user has mended something. */
+  /** Resumes a job that had ended without its last step. */
   public void reopen(Effects<JobEvent> fx) {
     salvage.abandon(fx);
     persisting.reopen();
@@ -90,9 +91,9 @@ public final class JobEndDecision {
     return state.ending() && !closing.succeeds();
   }
 
-  /** Books a failure; false when it ends the job. */
+  /** Charges a failure, and returns false if the failure ends the job or is ignored. */
   public boolean charge(Failure failure, String text, Effects<JobEvent> fx) {
-    if (failure.isMismatch()) { // rank 0 may be through only because it has left its loop early
+    if (failure.isMismatch()) { // rank 0 may have finished only by leaving its loop early
       finish.forget();
     } else if (finish.evaluated()
         || (state.phase() == Phase.TRAINING && allCommitted() && failure.rank() != 0)) {
@@ -104,7 +105,7 @@ public final class JobEndDecision {
     return !ends(blame.charge(failure, text, begins(fx.nowNs()), fx), fx);
   }
 
-  /** Whether nothing of this job can have got anywhere yet. */
+  /** Whether the job is still in its first start, without a committed step. */
   private boolean begins(long nowNs) {
     return state.isFirstAttempt()
         && state.committedStep() <= 0
@@ -119,9 +120,9 @@ public final class JobEndDecision {
   }
 
   /**
-   * An agent tells late how a worker ended: charges it to what it was.
+   * Charges a failure again by its actual kind when an agent reports the exit late.
    *
-   * @return false: it does not explain anything
+   * @return false if the exit explains no earlier failure
    */
   public boolean explained(ToMaster.WorkerExited exited, Effects<JobEvent> fx) {
     var verdict = blame.explained(exited, fx);
@@ -149,14 +150,14 @@ public final class JobEndDecision {
   }
 
   /**
-   * Members of the group are through: rank 0 evaluates, there is nothing more to commit and no
-   * group to form.
+   * Returns whether members of the group have finished: rank 0 evaluates, and there is no step to
+   * commit and no group to form.
    */
   public boolean finishing() {
     return finish.begun();
   }
 
-  /** Returns whether ranks are through with the last step, so that no step can be made again. */
+  /** Returns whether ranks have finished the last step, so that no step can be made again. */
   public boolean pastLastStep() {
     return finishing() || finish.evaluated() || state.ending() && closing.succeeds();
   }
@@ -170,7 +171,7 @@ public final class JobEndDecision {
     }
   }
 
-  /** The job cannot go on from what it has saved, here or elsewhere, until its user acts. */
+  /** The job cannot resume from its saved state, here or elsewhere, until its user acts. */
   public void refuse(String why, Effects<JobEvent> fx) {
     end(Outcome.failed(ExitCode.DO_NOT_REQUEUE, why), FinalStepResults.CHECKPOINT_NS, fx);
   }
@@ -217,7 +218,7 @@ public final class JobEndDecision {
     return refuses || pauses;
   }
 
-  /** Below the minimum for too long: the scheduler may try again elsewhere. */
+  /** The job has had too few workers for too long; the scheduler may try again elsewhere. */
   public void giveUp(String why, Effects<JobEvent> fx) {
     if (!allCommitted() || awaitsRemedy()) {
       end(Outcome.failed(ExitCode.REQUEUE, why), FinalStepResults.CHECKPOINT_NS, fx);
@@ -238,7 +239,7 @@ public final class JobEndDecision {
       stop = StopDeadline.of(state.spec(), fx.nowNs());
       closing.within(stop, fx);
     }
-    if (leavers != null) { // what is being saved is as good
+    if (leavers != null) { // the save for leaving nodes also serves the stop
       leavers = null;
       state.endAfterSave();
       salvage.limit(stop.savingNs(), fx);
@@ -252,7 +253,7 @@ public final class JobEndDecision {
         var text = "the run ends (%s) once %s, within %s";
         fx.note("job.draining", text.formatted(why, awaited, seconds(stop)));
       }
-    } else if (state.phase() == Phase.SAVING && first) { // after a failure, which has more time
+    } else if (state.phase() == Phase.SAVING && first) { // shortens the save after a failure
       fx.note("job.draining", "the save in progress may take %s: %s".formatted(seconds(stop), why));
       salvage.limit(stop.savingNs(), fx);
     } else if (state.phase() == Phase.SAVING && again) {
@@ -267,12 +268,12 @@ public final class JobEndDecision {
     return "%.1f s".formatted(terms.savingNs() / 1e9);
   }
 
-  /** All that was asked for is done. */
+  /** The job has done all its work. */
   private void completed(String why, Effects<JobEvent> fx) {
     succeeds(why, SAVES_NOTHING, fx);
   }
 
-  /** Its loss is no number, and the user wants no more of it; what is held is worth nothing. */
+  /** Fails a job whose numbers have gone wrong, without saving its state. */
   public void diverged(String why, Effects<JobEvent> fx) {
     if (!state.ending()) {
       end(Outcome.failed(ExitCode.FAILED, why), SAVES_NOTHING, fx);
@@ -288,7 +289,7 @@ public final class JobEndDecision {
     }
   }
 
-  /** All is done, and what a script saved last is in memory alone. */
+  /** The work is done, but the script's last save is only in memory. */
   private void unsaved(String why, String problem, Effects<JobEvent> fx) {
     closing.keepSnapshots();
     var text =
@@ -319,8 +320,8 @@ public final class JobEndDecision {
   }
 
   /**
-   * Once rank 0 has evaluated and the last step is on storage; the other members of a group that
-   * lives may tell their digest first.
+   * Ends the job once rank 0 has evaluated and the last step is on storage. The other members of a
+   * living group report their digests first.
    */
   public void considerDone(Effects<JobEvent> fx) {
     if (!finish.evaluated() || finish.othersAwaited() || state.ending()) {
@@ -349,7 +350,7 @@ public final class JobEndDecision {
     finish.limitCheckpoint(fx);
   }
 
-  /** It takes too long. */
+  /** Ends a finished job whose last checkpoint is overdue. */
   public void withoutLastCheckpoint(Effects<JobEvent> fx) {
     if (finish.evaluated() && !state.ending()) {
       completed(
@@ -360,9 +361,9 @@ public final class JobEndDecision {
   }
 
   /**
-   * Decides how the job ends, and saves first what is worth it.
+   * Decides how the job ends, and first saves the newest step if time is allowed for that.
    *
-   * @param saveNs how long saving the newest step may hold the end up
+   * @param saveNs how long saving the newest step may delay the end
    */
   private void end(Outcome outcome, long saveNs, Effects<JobEvent> fx) {
     boolean trains = outcome.exitCode() == ExitCode.CANCELLED && state.phase() == Phase.TRAINING;
@@ -395,11 +396,11 @@ public final class JobEndDecision {
   }
 
   /**
-   * Nodes leave between two groups, and no other takes over at once: what the workers hold is saved
-   * as before the end of the job, which then waits for workers again.
+   * Saves the workers' state as at the end of the job, because nodes leave between two groups and
+   * no other node takes over at once. The job then waits for workers again.
    *
-   * @param then runs when that is over, unless the job has been stopped meanwhile
-   * @return false: nothing can be saved
+   * @param then runs when the save is over, unless the job has been stopped meanwhile
+   * @return false if nothing can be saved
    */
   public boolean saveForLeavers(
       long withinNs, Consumer<Effects<JobEvent>> then, Effects<JobEvent> fx) {
@@ -431,7 +432,7 @@ public final class JobEndDecision {
     closing.begin(losses.summary(), fx);
   }
 
-  /** A node that registers while the job ends may hold what is being saved, or is told to end. */
+  /** A node that registers while the job ends may hold the step being saved, or is told to end. */
   public void nodeBack(NodeId node, Effects<JobEvent> fx) {
     if (state.phase() == Phase.SAVING) {
       salvage.nodeBack(node, fx);
@@ -440,7 +441,7 @@ public final class JobEndDecision {
     }
   }
 
-  /** It is given up while the job ends. */
+  /** A node is declared dead while the job ends. */
   public void nodeGone(NodeId node, Effects<JobEvent> fx) {
     salvage.nodeGone(node, fx);
     closing.workerGone(fx);

@@ -27,8 +27,8 @@ import java.util.Locale;
 import java.util.stream.Collectors;
 
 /**
- * Ends the workers of a job whose outcome is decided, and writes the result once none is left.
- * Processes of scripts may work behind their last step: they are waited for.
+ * Ends the workers of a job whose outcome is decided, and writes the result once no worker is left.
+ * A script's processes may work after their last step, and the job waits for them.
  */
 public final class JobShutdown {
   private static final String SHUTDOWN = "shutdown";
@@ -44,11 +44,11 @@ public final class JobShutdown {
   private final ProgressPublisher publication;
   private final AnomalyLog anomalies;
   private final FiredFaults faults = new FiredFaults();
-  private Outcome outcome; // null before it is decided
+  private Outcome outcome; // null until the outcome is decided
   private StopDeadline terms; // null: no stop has been requested
   private boolean awaitsProcesses;
   private boolean keepsSnapshots;
-  private int signal = ToAgent.Shutdown.SIGTERM; // by which plain commands are asked to end
+  private int signal = ToAgent.Shutdown.SIGTERM; // asks unmanaged commands to end
   private boolean signalled;
 
   /**
@@ -78,7 +78,7 @@ public final class JobShutdown {
     this.anomalies = anomalies;
   }
 
-  /** The job goes on after all. */
+  /** The job resumes after all. */
   void forget() {
     terms = null;
     signalled = false;
@@ -86,13 +86,13 @@ public final class JobShutdown {
     keepsSnapshots = false;
   }
 
-  /** How the job ends; what is lost until then may still change it. */
+  /** Sets the outcome, which a loss before the end may still change. */
   void decide(Outcome decided) {
     outcome = decided;
     awaitsProcesses = decided.success() && state.spec().worker().ownGroups();
   }
 
-  /** As far as it is decided. */
+  /** Whether the outcome that is decided so far is a success. */
   boolean succeeds() {
     return outcome != null && outcome.success();
   }
@@ -105,13 +105,13 @@ public final class JobShutdown {
     }
   }
 
-  /** What the launcher has heard, the ranks hear when they are ended. */
-  public void passOn(int heard) {
-    signal = heard;
+  /** The ranks are ended with the signal that the launcher has received. */
+  public void passOn(int received) {
+    signal = received;
     signalled = true;
   }
 
-  /** Only memory holds the result, so it outlives the agents. */
+  /** Only memory holds the result, so the snapshots must outlive the agents. */
   void keepSnapshots() {
     keepsSnapshots = true;
   }
@@ -119,7 +119,7 @@ public final class JobShutdown {
   /**
    * Nothing more is saved: agents are told to end their workers.
    *
-   * @param remark on the training of a job that succeeds
+   * @param remark is appended to the reason if the job succeeds
    */
   void begin(String remark, Effects<JobEvent> fx) {
     if (outcome.success()) {
@@ -143,7 +143,7 @@ public final class JobShutdown {
   }
 
   /**
-   * Returns which steps a stop leaves off the storage, to be said after its reason. A script that
+   * Returns which steps a stop leaves off the storage, as a clause after its reason. A script that
    * is restarted as a whole may have saved them itself, so only a snapshot of Muster's counts
    * there.
    */
@@ -203,7 +203,7 @@ public final class JobShutdown {
     return new ToAgent.Shutdown(graceNs, reason(), keeps, signal, end);
   }
 
-  /** The launcher that heard a signal exits with that signal's code, so all nodes do. */
+  /** The launcher that received a signal exits with that signal's code, so all nodes do. */
   private int exitCodeOfNodes() {
     boolean bySignal = signalled && outcome.state() == RunState.CANCELLED;
     return bySignal ? SIGNAL_EXIT + signal : outcome.exitCode(anomalies.doubts());
@@ -214,7 +214,7 @@ public final class JobShutdown {
     return terms == null ? graceNs : terms.graceNs(state.spec(), fx.nowNs());
   }
 
-  /** Whether ranks may still work behind their last step, for as long as they like. */
+  /** Whether ranks may still work after their last step, without a time limit. */
   public boolean awaitsProcesses() {
     return state.phase() == Phase.ENDING && awaitsProcesses;
   }
@@ -236,7 +236,7 @@ public final class JobShutdown {
     return state.group().rankOf(worker).map(String::valueOf).orElse("-");
   }
 
-  /** A worker has ended while the job does: one that was through, and fails, has lost its work. */
+  /** A worker has exited while the job ends. The failure of a finished worker fails the job. */
   public void exited(Worker worker, Exit exit, String error, Effects<JobEvent> fx) {
     if (awaitsProcesses() && worker.finished() && !exit.success()) {
       var kind = FailureKind.classify(exit, error, false).orElse(FailureKind.USER_ERROR);
@@ -244,8 +244,8 @@ public final class JobShutdown {
       String text = "rank %s failed after the last step: %s".formatted(rank(worker.id), how);
       fx.note("worker.exited", text);
       if (outcome.success()) {
-        boolean theirs = kind == FailureKind.USER_ERROR;
-        outcome = outcome.but(text, theirs ? ExitCode.FAILED : ExitCode.REQUEUE);
+        boolean isUserError = kind == FailureKind.USER_ERROR;
+        outcome = outcome.but(text, isUserError ? ExitCode.FAILED : ExitCode.REQUEUE);
         int rank = state.group().rankOf(worker.id).orElse(-1);
         blame.cause(new FirstCause(worker.id.toString(), rank, -1, text, error));
       }
@@ -263,7 +263,7 @@ public final class JobShutdown {
     orders.send(node, shutdown(fx), fx);
   }
 
-  /** The last one ends the job. */
+  /** Ends the job if no worker is left. */
   public void workerGone(Effects<JobEvent> fx) {
     if (state.phase() == Phase.ENDING && fleet.isEmpty()) {
       over(fx);
@@ -301,7 +301,10 @@ public final class JobShutdown {
     fx.perform(new JobAction.Finish(result()));
   }
 
-  /** A doubt is part of it, so that no node and no file says only that the job has succeeded. */
+  /**
+   * The reason includes any doubt, so that no node and no file says only that the job has
+   * succeeded.
+   */
   private String reason() {
     return outcome.reason() + Result.doubtRemark(anomalies.doubts());
   }

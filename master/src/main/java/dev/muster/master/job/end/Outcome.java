@@ -40,7 +40,7 @@ record Outcome(RunState state, int exitCode, String reason) {
     return new Outcome(state, exitCode, reason + more);
   }
 
-  /** All was done, and something of it is lost. */
+  /** Returns the failure of a job that did all its work, but lost a part of the result. */
   Outcome but(String lost, int newExitCode) {
     return failed(newExitCode, reason + ", but " + lost);
   }

@@ -7,8 +7,8 @@ import dev.muster.protocol.job.StopBudget;
  * The deadline by which a job must end after a stop request, before a scheduler would kill it.
  * Pure.
  *
- * @param askedNs when that was first
- * @param withinNs saving the last step and ending the workers together
+ * @param askedNs when the stop was first requested
+ * @param withinNs the time for saving the last step and ending the workers
  */
 record StopDeadline(long askedNs, long withinNs) {
   /**
@@ -17,7 +17,7 @@ record StopDeadline(long askedNs, long withinNs) {
    */
   private static final long TOGETHER_NS = 2_000_000_000L;
 
-  /** For what follows the workers: agents that go home, the result. */
+  /** The time kept for the agents' exit and the result, after the workers have ended. */
   private static final long LAST_NS = 1_000_000_000L;
 
   private static final long SHORTEST_GRACE_NS = 100_000_000L;
@@ -42,8 +42,8 @@ record StopDeadline(long askedNs, long withinNs) {
   }
 
   /**
-   * Returns the time between SIGTERM and SIGKILL. A script gets all of it: it may be saving, and to
-   * kill it before a scheduler does gains nothing.
+   * Returns the time between SIGTERM and SIGKILL. A script gets the whole grace period: the script
+   * may be saving, and to kill it before a scheduler does gains nothing.
    */
   long graceNs(JobSpec job, long nowNs) {
     long leftNs = askedNs + withinNs - LAST_NS - nowNs;
@@ -52,7 +52,9 @@ record StopDeadline(long askedNs, long withinNs) {
         : Math.min(job.graceNs(), Math.max(SHORTEST_GRACE_NS, leftNs));
   }
 
-  /** Returns when all workers have ended. A script's grace period follows Muster's save. */
+  /**
+   * Returns how long the workers may take to end. A script's grace period follows Muster's save.
+   */
   long endNs(JobSpec job, long nowNs) {
     return job.worker().script() ? withinNs + StopBudget.scriptNs(job) : graceNs(job, nowNs);
   }

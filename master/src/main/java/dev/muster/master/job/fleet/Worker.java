@@ -11,14 +11,14 @@ public final class Worker {
   private String endpoint = "";
   boolean ready;
   long readyNs;
-  long warmNs; // since when it needs nothing but a rank and the state
+  long warmNs; // since when the worker has lacked only a rank and the state
   private boolean loading; // ready, but its script has not come to its training
   boolean finished;
   boolean condemned;
   boolean leftOut;
-  long ownStep; // what it holds, unless it has a seat: that knows it then
+  long ownStep; // the step that the worker holds, unless its Seats track that step
   int rank = -1; // in the current group
-  Seats seats; // null when it has none, or is gone
+  Seats seats; // null if the worker has no rank, or is gone
 
   Worker(WorkerId id, Node node, long launchedNs) {
     this.id = id;
@@ -36,13 +36,13 @@ public final class Worker {
     launchedNs = nowNs;
   }
 
-  /** As its agent tells. */
+  /** Records the process id and the endpoint that the worker's agent reports. */
   public void reached(long process, String at) {
     pid = process;
     endpoint = at;
   }
 
-  /** 0 before its agent has told it. */
+  /** Returns the process id; 0 until the agent has reported it. */
   public long pid() {
     return pid;
   }
@@ -52,17 +52,17 @@ public final class Worker {
     return endpoint;
   }
 
-  /** Whether it could join a group. */
+  /** Whether the worker could join a group. */
   public boolean ready() {
     return ready;
   }
 
-  /** Since when it is. */
+  /** Returns when the worker became ready. */
   public long readyNs() {
     return readyNs;
   }
 
-  /** Notes whether its script has yet to come to its training. */
+  /** Notes whether the worker's script has yet to come to its training. */
   public void loading(boolean still, long nowNs) {
     if (loading && !still) {
       warmNs = nowNs;
@@ -70,37 +70,37 @@ public final class Worker {
     loading = still;
   }
 
-  /** Returns whether it was a warm spare at that time: started, connected and loaded. */
+  /** Returns whether the worker was a warm spare at that time: started, connected and loaded. */
   public boolean wasWarm(long atNs) {
     return launchedNs < atNs && !loading && warmNs <= atNs;
   }
 
-  /** Whether it is through with the last step. */
+  /** Whether the worker has finished the last step. */
   public boolean finished() {
     return finished;
   }
 
-  /** On its way out: its end will be no surprise. */
+  /** Whether the worker is to be killed, so that its exit is no failure. */
   public boolean condemned() {
     return condemned || leftOut;
   }
 
-  /** Its node did not say with which step it left a group that ended; until it is gone. */
+  /** Whether the worker's node has not reported at which step the worker left an ended group. */
   boolean leftOut() {
     return leftOut;
   }
 
-  /** Left out, and the order to kill it is not given yet. */
+  /** Whether the worker is left out, but not yet ordered to be killed. */
   public boolean pardonable() {
     return leftOut && !condemned;
   }
 
-  /** Whether it is in the newest group. */
+  /** Whether the worker is in the newest group. */
   public boolean member() {
     return rank >= 0;
   }
 
-  /** Last step whose state it holds: 0 a fresh one, -1 none that is valid. */
+  /** Returns the last step whose state the worker holds; 0: a fresh state; -1: no valid state. */
   public long appliedStep() {
     return seats == null ? ownStep : seats.step(rank);
   }
@@ -111,7 +111,7 @@ public final class Worker {
     seats = on;
   }
 
-  /** It stays what it was otherwise. */
+  /** Takes the worker out of {@code seats}. The worker keeps its rank and its step. */
   void rise() {
     if (seats != null) {
       ownStep = appliedStep();
@@ -120,7 +120,7 @@ public final class Worker {
     }
   }
 
-  /** Alive, on a node that takes part and not on its way out. */
+  /** Whether the worker is neither condemned nor finished, and its node takes part. */
   public boolean eligible() {
     return !condemned() && !finished && node.takesPart();
   }

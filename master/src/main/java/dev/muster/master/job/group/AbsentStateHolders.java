@@ -18,8 +18,8 @@ import java.util.Set;
 import java.util.function.Predicate;
 
 /**
- * Nodes that are away and may hold a later step than all that are there: without them committed
- * steps would be given up.
+ * Tracks absent nodes that may hold a later step than every present node. A group without them
+ * would roll back committed steps.
  */
 public final class AbsentStateHolders {
   private final Fleet fleet;
@@ -32,8 +32,8 @@ public final class AbsentStateHolders {
   /**
    * Creates the tracker for one job.
    *
-   * @param lost workers of nodes that were given up
-   * @param doomed told of workers whose steps are given up
+   * @param lost workers of nodes that were declared dead
+   * @param doomed receives the workers whose steps are rolled back
    */
   public AbsentStateHolders(
       Fleet fleet,
@@ -50,7 +50,7 @@ public final class AbsentStateHolders {
     this.doomed = doomed;
   }
 
-  /** Whether one of them may come back in a moment: it is not given up yet. */
+  /** Whether such a node may return in a moment, because it is not declared dead yet. */
   boolean anySuspect() {
     return fleet.count().suspects() > 0
         && fleet.newestOfSuspects() > Math.max(0, fleet.newestStep());
@@ -85,7 +85,7 @@ public final class AbsentStateHolders {
     return OptionalLong.of(Math.max(0, (isInDoubt ? steps.committed() : held) - presentStep()));
   }
 
-  /** Returns how long these steps take without pauses; empty: no node has told. */
+  /** Returns how long these steps take without pauses; empty: no node has reported a step time. */
   OptionalLong usualNs(long count) {
     return steps.usualStepNs().stream().map(ns -> count * ns).findFirst();
   }
@@ -95,7 +95,7 @@ public final class AbsentStateHolders {
   }
 
   /**
-   * The next group forms without the awaited nodes. It computes their steps anew, possibly with
+   * The next group forms without the awaited nodes. It computes their steps again, possibly with
    * other results, so their workers must never again serve as a source of the state.
    */
   void giveUp(Effects<JobEvent> fx) {
@@ -112,9 +112,9 @@ public final class AbsentStateHolders {
   }
 
   /**
-   * Its workers train in no group up to this one any more.
+   * Records that a node's workers have left every group up to the revoked generation.
    *
-   * @return false: that was known
+   * @return false if this was already known
    */
   boolean answered(ToMaster.Revoked revoked) {
     return lost.answered(revoked.node(), revoked.generation());
@@ -124,7 +124,7 @@ public final class AbsentStateHolders {
     return heartbeats.leaseLeftNs(node, nowNs);
   }
 
-  /** Nodes that were given up hold nothing any more once their lease has ended. */
+  /** Forgets the steps of each node that was declared dead and whose lease has expired. */
   void forgetFenced(long nowNs) {
     lost.forget(node -> heartbeats.leaseLeftNs(node, nowNs) == 0);
   }

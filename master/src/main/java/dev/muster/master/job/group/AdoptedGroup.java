@@ -14,8 +14,8 @@ import java.util.Optional;
  * A group that masters of an earlier round formed, as its agents remember it.
  *
  * @param form the command that formed it
- * @param trained whether it has committed a step, so that every member has held its state
- * @param step the newest that a member reports
+ * @param trained whether the group has committed a step, so that every member has held its state
+ * @param step the newest step that a member reports
  * @param saveEvery the longest interval between two snapshots that a node was given
  * @param parts which shard each rank holds; empty if unknown
  */
@@ -75,7 +75,7 @@ public record AdoptedGroup(
 
   /** Returns whether a node was last in this group or an earlier one, if it was in any. */
   public boolean follows(ToMaster.Register node) {
-    var its = history(node).form();
-    return its == null || its.equals(form) || its.group().generation().isBefore(group.generation());
+    var lastForm = history(node).form();
+    return lastForm == null || lastForm.equals(form) || lastForm.group().generation().isBefore(group.generation());
   }
 }

@@ -45,141 +45,141 @@ public final class AnomalyHandler {
   }
 
   /** Records a finding, and returns why the newest group has to end; empty if it need not. */
-  Optional<String> found(ToMaster.Anomaly found, Effects<JobEvent> fx) {
-    if (firstKnown == null || found.generation().isBefore(firstKnown)) {
+  Optional<String> found(ToMaster.Anomaly anomaly, Effects<JobEvent> fx) {
+    if (firstKnown == null || anomaly.generation().isBefore(firstKnown)) {
       return Optional.empty(); // an agent repeats what masters with another journal have handled
     }
     if (job.hasStandIns()) {
-      return ofStandIns(found, fx);
+      return ofStandIns(anomaly, fx);
     }
-    switch (found.kind()) {
+    switch (anomaly.kind()) {
       case Anomaly.REPLICAS_DIFFER, Anomaly.DEVICE_WRONG -> {
-        if (!taints.isUndone(found)) {
-          return remedy(found, fx);
+        if (!taints.isUndone(anomaly)) {
+          return remedy(anomaly, fx);
         }
-        log.record(found, "its steps were rolled back already", fx);
+        log.record(anomaly, "its steps were rolled back already", fx);
       }
       case Anomaly.STEP_SUSPECT -> {
-        if (job.isNewest(found.generation())) {
-          return remedy(found, fx);
+        if (job.isNewest(anomaly.generation())) {
+          return remedy(anomaly, fx);
         }
-        log.record(found, "the step is replayed", fx);
+        log.record(anomaly, "the step is replayed", fx);
       }
       case Anomaly.COLLECTIVE_MISMATCH -> {
-        if (job.isNewest(found.generation()) && !job.ending()) {
-          return mismatch(found, fx);
+        if (job.isNewest(anomaly.generation()) && !job.ending()) {
+          return mismatch(anomaly, fx);
         }
-        log.record(found, "", fx);
+        log.record(anomaly, "", fx);
       }
       case Anomaly.DIFFERENCE_CONFIRMED -> {
-        log.blamed(found).forEach(strikes::forgive);
-        log.record(found, "", fx);
+        log.blamed(anomaly).forEach(strikes::forgive);
+        log.record(anomaly, "", fx);
       }
       case Anomaly.WRONG_SIZE -> {
-        return wrongSize(found, fx);
+        return wrongSize(anomaly, fx);
       }
-      default -> log.report(found, fx);
+      default -> log.report(anomaly, fx);
     }
     return Optional.empty();
   }
 
-  /** A restart is the only remedy for their processes. */
-  private Optional<String> ofStandIns(ToMaster.Anomaly found, Effects<JobEvent> fx) {
-    if (!found.kind().equals(Anomaly.COLLECTIVE_MISMATCH)) {
-      log.report(found, fx);
+  /** A restart is the only remedy for the processes of stand-ins. */
+  private Optional<String> ofStandIns(ToMaster.Anomaly anomaly, Effects<JobEvent> fx) {
+    if (!anomaly.kind().equals(Anomaly.COLLECTIVE_MISMATCH)) {
+      log.report(anomaly, fx);
       return Optional.empty();
     }
-    long number = log.record(found, "", fx);
-    if (!job.grouped() || !job.isNewest(found.generation())) {
+    long number = log.record(anomaly, "", fx);
+    if (!job.grouped() || !job.isNewest(anomaly.generation())) {
       return Optional.empty();
     }
-    var cause = Mismatches.charge(found, job.group(), ending, fx);
+    var cause = Mismatches.charge(anomaly, job.group(), ending, fx);
     cause.ifPresent(_ -> log.amend(number, "all ranks are restarted"));
     return cause;
   }
 
   /** The ranks have trained nothing, and wait for the end of their group. */
-  private Optional<String> wrongSize(ToMaster.Anomaly found, Effects<JobEvent> fx) {
-    var size = found.evidence().getOrDefault("worldSize", "");
-    if (!job.isNewest(found.generation()) || !size.matches("[1-9][0-9]{0,8}")) {
-      log.record(found, "", fx);
+  private Optional<String> wrongSize(ToMaster.Anomaly anomaly, Effects<JobEvent> fx) {
+    var size = anomaly.evidence().getOrDefault("worldSize", "");
+    if (!job.isNewest(anomaly.generation()) || !size.matches("[1-9][0-9]{0,8}")) {
+      log.record(anomaly, "", fx);
       return Optional.empty();
     }
-    job.keepsWorldSize(Integer.parseInt(size), found.text());
-    log.record(found, "training continues only at a world size of " + size, fx);
+    job.keepsWorldSize(Integer.parseInt(size), anomaly.text());
+    log.record(anomaly, "training continues only at a world size of " + size, fx);
     ending.requireResumableSize(fx);
     return Optional.of("its data needs a world size of " + size);
   }
 
   /**
-   * No process is killed: the end of the group releases the ranks that wait. One that has skipped a
-   * call may have committed the step without it, so the step is made again.
+   * No process is killed: the end of the group releases the ranks that wait. A rank that has
+   * skipped a call may have committed the step without that call, so the step is redone.
    */
-  private Optional<String> mismatch(ToMaster.Anomaly found, Effects<JobEvent> fx) {
-    var blamed = log.blamed(found);
-    long number = log.record(found, "", fx);
+  private Optional<String> mismatch(ToMaster.Anomaly anomaly, Effects<JobEvent> fx) {
+    var blamed = log.blamed(anomaly);
+    long number = log.record(anomaly, "", fx);
     if (!blamed.isEmpty()) {
-      taints.rollBack(found, blamed, number, fx);
+      taints.rollBack(anomaly, blamed, number, fx);
     }
-    return Mismatches.charge(found, job.group(), ending, fx);
+    return Mismatches.charge(anomaly, job.group(), ending, fx);
   }
 
-  private Optional<String> remedy(ToMaster.Anomaly found, Effects<JobEvent> fx) {
-    var blamed = log.blamed(found);
-    var decision = policy.decide(found, strikes.onGpu(blamed));
+  private Optional<String> remedy(ToMaster.Anomaly anomaly, Effects<JobEvent> fx) {
+    var blamed = log.blamed(anomaly);
+    var decision = policy.decide(anomaly, strikes.onGpu(blamed));
     var remedy = decision.remedy();
     if (remedy == Remedy.REPAIR && blamed.isEmpty()) { // a later group may have copied their state
       remedy = Remedy.ROLL_BACK;
     }
     if (ending.pastLastStep() && remedy != Remedy.NONE) {
-      log.record(found, "", fx);
-      log.doubt("it was too late for a remedy when this was found: " + found.text(), fx);
+      log.record(anomaly, "", fx);
+      log.doubt("it was too late for a remedy when this was found: " + anomaly.text(), fx);
       return Optional.empty();
     }
-    long number = log.record(found, inWords(remedy, found), fx);
+    long number = log.record(anomaly, inWords(remedy, anomaly), fx);
     if (!decision.doubt().isEmpty()) {
       log.doubt(decision.doubt(), fx);
     }
     switch (remedy) {
-      case REPAIR -> taints.repair(found, blamed, fx);
-      case ROLL_BACK -> taints.rollBack(found, blamed, number, fx);
+      case REPAIR -> taints.repair(anomaly, blamed, fx);
+      case ROLL_BACK -> taints.rollBack(anomaly, blamed, number, fx);
       case STOP_CHECKING -> blamed.forEach(strikes::forgive);
       default -> {}
     }
-    boolean barred = decision.strike() && !ending.pastLastStep() && strike(found, blamed, fx);
+    boolean barred = decision.strike() && !ending.pastLastStep() && strike(anomaly, blamed, fx);
     if (barred && remedy == Remedy.NONE) {
-      taints.distrustLaterSteps(found, blamed, number, fx);
+      taints.distrustLaterSteps(anomaly, blamed, number, fx);
     }
-    return remedy != Remedy.NONE || barred ? Optional.of(cause(found)) : Optional.empty();
+    return remedy != Remedy.NONE || barred ? Optional.of(cause(anomaly)) : Optional.empty();
   }
 
-  private boolean strike(ToMaster.Anomaly found, List<WorkerId> blamed, Effects<JobEvent> fx) {
+  private boolean strike(ToMaster.Anomaly anomaly, List<WorkerId> blamed, Effects<JobEvent> fx) {
     boolean barred = false;
     for (var worker : blamed) {
-      barred |= strikes.strike(worker, found, fx);
+      barred |= strikes.strike(worker, anomaly, fx);
     }
     if (barred) {
-      policy.barred(found);
+      policy.barred(anomaly);
     }
     return barred;
   }
 
-  private static String inWords(Remedy remedy, ToMaster.Anomaly found) {
+  private static String inWords(Remedy remedy, ToMaster.Anomaly anomaly) {
     return switch (remedy) {
       case NONE -> "";
       case REPLAY -> "the step is replayed";
       case REPAIR -> "repaired from the other ranks";
       case ROLL_BACK ->
-          "training rolls back to step %d or earlier".formatted(TaintRemoval.soundStep(found));
+          "training rolls back to step %d or earlier".formatted(TaintRemoval.soundStep(anomaly));
       case STOP_CHECKING -> "training continues without this check";
     };
   }
 
-  private static String cause(ToMaster.Anomaly found) {
-    return switch (found.kind()) {
-      case Anomaly.REPLICAS_DIFFER -> "the replicas differ at step " + found.step();
-      case Anomaly.DEVICE_WRONG -> "a device computed step %d wrongly".formatted(found.step());
-      default -> "step %d is suspect".formatted(found.step());
+  private static String cause(ToMaster.Anomaly anomaly) {
+    return switch (anomaly.kind()) {
+      case Anomaly.REPLICAS_DIFFER -> "the replicas differ at step " + anomaly.step();
+      case Anomaly.DEVICE_WRONG -> "a device computed step %d wrongly".formatted(anomaly.step());
+      default -> "step %d is suspect".formatted(anomaly.step());
     };
   }
 

@@ -20,7 +20,7 @@ import java.util.OptionalLong;
 import java.util.Set;
 
 /**
- * Carries out what {@link BadStepPolicy} decides about a loss that is no number, a spike or a bad
+ * Carries out what {@link BadStepPolicy} decides about a loss that is not finite, a spike or a bad
  * batch: training continues, ends, or rolls back.
  */
 public final class BadStepHandler {
@@ -39,7 +39,7 @@ public final class BadStepHandler {
   /**
    * Creates the handler for the groups of one job.
    *
-   * @param ledger told which saved states are worth nothing
+   * @param ledger notified of the saved states that are rolled back
    */
   public BadStepHandler(
       JobView job,
@@ -56,26 +56,26 @@ public final class BadStepHandler {
     this.log = log;
   }
 
-  /** Why the group ends, and the next one goes on from an earlier step; empty: it does not. */
-  Optional<String> told(ToMaster.LossNotFinite told, Effects<JobEvent> fx) {
-    if (job.phase() != Phase.TRAINING || !job.isNewest(told.generation())) {
+  /** Returns why the group has to end and roll back; empty if it need not. */
+  Optional<String> told(ToMaster.LossNotFinite report, Effects<JobEvent> fx) {
+    if (job.phase() != Phase.TRAINING || !job.isNewest(report.generation())) {
       return Optional.empty();
     }
     var fields =
-        Map.<String, Object>of("step", told.step(), "since", told.steps() == 0 ? 0 : told.since());
-    losses.told(told).ifPresent(text -> fx.note(new Observation("loss.not-finite", text, fields)));
+        Map.<String, Object>of("step", report.step(), "since", report.steps() == 0 ? 0 : report.since());
+    losses.told(report).ifPresent(text -> fx.note(new Observation("loss.not-finite", text, fields)));
     if (job.hasStandIns()) {
       return stopOrGoOn(losses.decide(job.config().lossRule(), _ -> OptionalLong.empty()), fx);
     }
     return switch (losses.decide(job.config().lossRule(), ledger::savedUpTo)) {
       case BadStepPolicy.Decision.GoOn _, BadStepPolicy.Decision.Regroup _ -> Optional.empty();
       case BadStepPolicy.Decision.Stop(var reason) -> {
-        ledger.giveUpAfter(told.since() - 2);
+        ledger.giveUpAfter(report.since() - 2);
         ending.diverged(reason, fx);
         yield Optional.empty();
       }
       case BadStepPolicy.Decision.Back(var limit, var reason) -> {
-        steps.reached(told.step());
+        steps.reached(report.step());
         ledger.giveUpAfter(limit);
         yield Optional.of(reason);
       }
@@ -96,63 +96,63 @@ public final class BadStepHandler {
   }
 
   /** Records an anomaly, and returns why the newest group has to end; empty if it need not. */
-  Optional<String> found(ToMaster.Anomaly found, Effects<JobEvent> fx) {
+  Optional<String> found(ToMaster.Anomaly anomaly, Effects<JobEvent> fx) {
     var checks = job.spec().checks();
-    boolean spike = found.kind().equals(Anomaly.LOSS_SPIKE);
+    boolean spike = anomaly.kind().equals(Anomaly.LOSS_SPIKE);
     if (job.hasStandIns()) {
-      log.report(found, fx);
+      log.report(anomaly, fx);
       return spike
           ? stopOrGoOn(
-              losses.spiked(found, checks.lossSpike(), false, _ -> OptionalLong.empty()), fx)
+              losses.spiked(anomaly, checks.lossSpike(), false, _ -> OptionalLong.empty()), fx)
           : Optional.empty();
     }
-    if (found.kind().equals(Anomaly.UPDATE_SKIPPED) || found.evidence().containsKey("inPlace")) {
-      recordOnce(found, "all ranks skip the update of this step", fx);
+    if (anomaly.kind().equals(Anomaly.UPDATE_SKIPPED) || anomaly.evidence().containsKey("inPlace")) {
+      recordOnce(anomaly, "all ranks skip the update of this step", fx);
       return Optional.empty();
     }
     if (spike && (checks.lossSpike() == SpikeRule.GO_ON || checks.lossSpike() == SpikeRule.SKIP)) {
-      recordOnce(found, "", fx);
+      recordOnce(anomaly, "", fx);
       return Optional.empty();
     }
-    if (!job.isNewest(found.generation()) || job.ending() || losses.pending().isPresent()) {
+    if (!job.isNewest(anomaly.generation()) || job.ending() || losses.pending().isPresent()) {
       return Optional.empty(); // the step is not committed, so a later group finds it again
     }
     boolean canSkip = !job.spec().data().leased();
     return carryOut(
         spike
-            ? losses.spiked(found, checks.lossSpike(), canSkip, ledger::savedUpTo)
-            : losses.failedToLoad(found, checks.badBatches()),
-        found,
+            ? losses.spiked(anomaly, checks.lossSpike(), canSkip, ledger::savedUpTo)
+            : losses.failedToLoad(anomaly, checks.badBatches()),
+        anomaly,
         fx);
   }
 
   private Optional<String> carryOut(
-      BadStepPolicy.Decision decision, ToMaster.Anomaly found, Effects<JobEvent> fx) {
+      BadStepPolicy.Decision decision, ToMaster.Anomaly anomaly, Effects<JobEvent> fx) {
     switch (decision) {
-      case BadStepPolicy.Decision.GoOn() -> recordOnce(found, "", fx);
+      case BadStepPolicy.Decision.GoOn() -> recordOnce(anomaly, "", fx);
       case BadStepPolicy.Decision.Stop(var reason) -> {
-        log.record(found, "the run stops", fx);
+        log.record(anomaly, "the run stops", fx);
         ending.failBeforeStep(reason, fx);
       }
       case BadStepPolicy.Decision.Back(var limit, var reason) -> {
         var remedy = "training rolls back and skips %d batches after step %d";
-        log.record(found, remedy.formatted(losses.pending().orElseThrow().count(), limit), fx);
-        steps.reached(found.soundStep());
+        log.record(anomaly, remedy.formatted(losses.pending().orElseThrow().count(), limit), fx);
+        steps.reached(anomaly.soundStep());
         ledger.giveUpAfter(limit);
         return Optional.of(reason);
       }
       case BadStepPolicy.Decision.Regroup(var reason) -> {
-        log.record(found, "all ranks skip this batch", fx);
+        log.record(anomaly, "all ranks skip this batch", fx);
         return Optional.of(reason);
       }
     }
     return Optional.empty();
   }
 
-  /** Steps that a recovery repeats find the same again. */
-  private void recordOnce(ToMaster.Anomaly found, String remedy, Effects<JobEvent> fx) {
-    if (recorded.add(found.kind() + " " + found.step() + " " + found.text().hashCode())) {
-      log.record(found, remedy, fx);
+  /** Steps that a recovery repeats report the same anomaly again. */
+  private void recordOnce(ToMaster.Anomaly anomaly, String remedy, Effects<JobEvent> fx) {
+    if (recorded.add(anomaly.kind() + " " + anomaly.step() + " " + anomaly.text().hashCode())) {
+      log.record(anomaly, remedy, fx);
     }
     if (recorded.size() > REMEMBERED) {
       recorded.removeFirst();

@@ -43,7 +43,7 @@ public final class DataRequests {
     }
   }
 
-  /** Whether only a former master knows who of the group has which ranges: none is journaled. */
+  /** Whether only a former master knows which rank has which ranges, which are not journaled. */
   boolean lentByFormer() {
     return job.grouped() && job.nodesReturn();
   }

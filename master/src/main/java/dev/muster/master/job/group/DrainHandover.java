@@ -21,11 +21,12 @@ import java.util.stream.IntStream;
  * Moves the ranks off the nodes that have given notice.
  *
  * <pre>
- *   the group trains  successors start elsewhere; once they are ready, or none can be, it halts
- *   it stands         it ends, without a failure
- *   between groups    the ranks of the leaving nodes are given up. What only they hold is first
- *                     saved in the memory of their hosts, from where the successors fetch it
- *   the next trains   the nodes are released
+ *   the group trains       successors start elsewhere; once they are ready, or none can start,
+ *                          the group halts
+ *   the group has halted   the group ends, without a failure
+ *   between groups         the ranks of the leaving nodes are given up. State that only they hold
+ *                          is first saved in their hosts' memory, where the successors fetch it
+ *   the next group trains  the nodes are released
  * </pre>
  *
  * <p>If no group can form at once, the state goes to storage instead, and the nodes are released
@@ -42,9 +43,9 @@ public final class DrainHandover {
   private final DrainHalt halt;
 
   /**
-   * For the drains of one job.
+   * Creates the handover for the drains of one job.
    *
-   * @param memory has members save what they hold in the memory of their hosts
+   * @param memory has members save their state in the memory of their hosts
    */
   public DrainHandover(
       JobState state,
@@ -134,7 +135,10 @@ public final class DrainHandover {
     }
   }
 
-  /** The signal that gave notice has ended a rank, so the others get their time to save at once. */
+  /**
+   * The signal that gave notice has ended a rank, so the other ranks get their time to save at
+   * once.
+   */
   void haltNow(Effects<JobEvent> fx) {
     if (state.phase() == Phase.TRAINING && !halt.begun()) {
       halt.begin(fx);
@@ -163,7 +167,7 @@ public final class DrainHandover {
     return overdue;
   }
 
-  /** Takes a node's answer, and returns whether all members stand now. */
+  /** Takes a node's answer, and returns whether all members have halted. */
   boolean halted(ToMaster.Halted answer, Effects<JobEvent> fx) {
     halt.answered(answer, fx);
     return halt.stands();
@@ -202,8 +206,8 @@ public final class DrainHandover {
       }
       return !drain.anyReleased();
     }
-    boolean all = hurries(fx) || state.paused();
-    var leaving = drain.nodes().stream().filter(node -> all || halt.covers(node)).toList();
+    boolean allLeave = hurries(fx) || state.paused();
+    var leaving = drain.nodes().stream().filter(node -> allLeave || halt.covers(node)).toList();
     if (leaving.isEmpty()) {
       return true;
     }
@@ -229,8 +233,9 @@ public final class DrainHandover {
   }
 
   /**
-   * Whether each successor finds all that it needs in the snapshots that it fetches. A replicated
-   * state is read from one, which has the random numbers and data positions of one node's ranks.
+   * Whether each successor finds its whole state in the snapshots that it fetches. A replicated
+   * state is read from one snapshot, which has the random numbers and data positions of one node's
+   * ranks.
    */
   private boolean inOneSnapshot() {
     return state.sharded() || state.group().nodes().size() == 1;
@@ -250,7 +255,9 @@ public final class DrainHandover {
     return step >= fleet.newestStep();
   }
 
-  /** No group forms until the nodes have gone, and it cannot count on their memory. */
+  /**
+   * Saves to storage, because the next group forms only after the nodes and their memory have gone.
+   */
   private boolean throughStorage(Effects<JobEvent> fx) {
     if (!ending.saveForLeavers(drain.leftNs(fx.nowNs()), this::release, fx)) {
       release(fx);

@@ -13,7 +13,7 @@ import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
 
-/** Rounds of checkpoints and of copies of the group that trains; between groups there are none. */
+/** Runs the checkpoint rounds and copy rounds of the training group; between groups none runs. */
 public final class GroupCheckpoints {
   private final JobView job;
   private final Exposure exposure;
@@ -23,13 +23,13 @@ public final class GroupCheckpoints {
   private final Copying copying;
   private final ScriptFiles files;
   private boolean isRunning;
-  private boolean hasFiles; // when the rounds began
-  private boolean sendsFiles; // the rounds of this group have begun for them
+  private boolean hasFiles; // the script saved files when the checkpoint rounds began
+  private boolean sendsFiles; // those files were durable at that time
 
   /**
-   * Creates the rounds of one job.
+   * Creates the checkpoint rounds and copy rounds of one job.
    *
-   * @param exposure told how long how many nodes train, by which the rounds are paced
+   * @param exposure notified of how many nodes train for how long, which paces the saves
    */
   public GroupCheckpoints(
       JobView job,
@@ -48,12 +48,12 @@ public final class GroupCheckpoints {
     this.files = files;
   }
 
-  /** The clock is another one. */
+  /** The new master has another clock. */
   void masterReplaced() {
     exposure.forget();
   }
 
-  /** The group trains on under another master. */
+  /** The group keeps training under another master. */
   void goOn(Effects<JobEvent> fx) {
     files.masterReplaced();
     if (isRunning) {
@@ -75,7 +75,7 @@ public final class GroupCheckpoints {
     }
   }
 
-  /** Begins the rounds of a group that trains, when they are due. */
+  /** Begins the checkpoint rounds and copy rounds of a group that trains, when they are due. */
   void start(Effects<JobEvent> fx) {
     if (isRunning || job.hasStandIns() && !files.beginsRounds(fx)) {
       return;
@@ -92,7 +92,7 @@ public final class GroupCheckpoints {
     copying.start(fx);
   }
 
-  /** A script says what it saves only after its group has begun. */
+  /** A script reports what it saves only after its group has begun. */
   void savesFiles(boolean wentBack, Effects<JobEvent> fx) {
     boolean hasChanged = hasFiles != job.files().used() || sendsFiles != job.files().durable();
     if (isRunning && (wentBack || hasChanged)) {
@@ -144,7 +144,7 @@ public final class GroupCheckpoints {
     copying.rounds().due(fx);
   }
 
-  /** A node has sent its shards of a round, or failed to. */
+  /** A node has sent its shards of a checkpoint or a copy, or failed to. */
   public void shardsWritten(ToMaster.ShardsWritten written, Effects<JobEvent> fx) {
     if (written.to() == ToAgent.Medium.MEMORY) {
       copying.rounds().told(written, fx);

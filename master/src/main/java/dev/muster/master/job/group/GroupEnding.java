@@ -9,9 +9,7 @@ import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToMaster;
 import java.util.function.Consumer;
 
-/**
- * Takes a group from the reason for its end, over a halt where that saves work, until it is over.
- */
+/** Takes a group to its end, with a halt first where that saves work. */
 public final class GroupEnding {
   private final JobState state;
   private final JobEndDecision ending;
@@ -74,9 +72,7 @@ public final class GroupEnding {
     replaceMembers(fx);
   }
 
-  /**
-   * A member has left a group that lives, as it was told to or for a failure that is not known yet.
-   */
+  /** A member has left a living group, on command or because of a failure that is not known yet. */
   void endAfterExit(String sign, Effects<JobEvent> fx) {
     if (drain.halts()) {
       endForDrain(fx);
@@ -87,7 +83,9 @@ public final class GroupEnding {
     }
   }
 
-  /** An operator wants another group: this one ends after its step, and nothing has failed. */
+  /**
+   * An operator wants another group: the current group ends after its step, and nothing has failed.
+   */
   public void regroup(String cause, Effects<JobEvent> fx) {
     if (!halt.begin(cause, fx)) {
       endAsWished(cause, fx);
@@ -164,23 +162,25 @@ public final class GroupEnding {
   }
 
   /** A node has ended its part of a group, and lists the state that it still holds. */
-  public void revoked(ToMaster.Revoked told, Effects<JobEvent> fx) {
+  public void revoked(ToMaster.Revoked report, Effects<JobEvent> fx) {
     checkpoints.files().prefetch(fx); // a late list may complete a state that the next ranks need
-    if (revoking.told(told)) {
+    if (revoking.told(report)) {
       gather(fx);
-    } else if (state.isNewest(told.generation())
-        && !state.ended(told.generation())
-        && !standIns.isThrough(told.node())) {
-      // What the node told before may have gone with its link.
-      endAfterExit("node %s left it".formatted(told.node()), fx);
-      revoking.acknowledged(told);
+    } else if (state.isNewest(report.generation())
+        && !state.ended(report.generation())
+        && !standIns.isThrough(report.node())) {
+      // The node's earlier reports may have been lost with its link.
+      endAfterExit("node %s left it".formatted(report.node()), fx);
+      revoking.acknowledged(report);
       if (state.phase() == Phase.REVOKING) {
         considerRevoked(fx);
       }
     }
   }
 
-  /** Unless it is for a drain, a former master wanted the end and could not write that down. */
+  /**
+   * A halt that this master has not ordered stems from a former master that could not journal it.
+   */
   public void halted(ToMaster.Halted halted, Effects<JobEvent> fx) {
     if (drain.halts()) {
       if (drain.halted(halted, fx)) {

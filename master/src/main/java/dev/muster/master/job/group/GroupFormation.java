@@ -40,9 +40,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
 
-/**
- * Makes a group of the workers that were chosen: at which rank, and whose state they go on from.
- */
+/** Forms a group of the chosen workers: it assigns their ranks and the state to resume from. */
 public final class GroupFormation {
   private final JobState state;
   private final StepProgress steps;
@@ -59,7 +57,7 @@ public final class GroupFormation {
   private final TaintedWorkers tainted;
   private final AnomalyPolicy anomalies;
   private StartChoice.Start start; // of the current group
-  private boolean hasStepped; // likewise
+  private boolean hasStepped; // the current group has made a step
   private Generation guessedAfter = Generation.NONE; // the newest group with early fetches
   private SortedMap<NodeId, ToAgent.Fetch> guessed = new TreeMap<>(); // for the next group
 
@@ -68,8 +66,8 @@ public final class GroupFormation {
    *
    * @param ledger knows the saved states, which no worker needs to hold
    * @param parts knows which parts of a sharded state the members hold
-   * @param saves how often members are to save
-   * @param layouts that groups may have
+   * @param saves knows how often members are to save
+   * @param layouts the layouts that groups may have
    * @param anomalies knows which checks are turned off
    */
   public GroupFormation(
@@ -103,7 +101,7 @@ public final class GroupFormation {
     this.anomalies = anomalies;
   }
 
-  /** The order that makes the current group. */
+  /** Returns the command that forms the current group. */
   ToAgent.Form order() {
     return start.order();
   }
@@ -114,7 +112,7 @@ public final class GroupFormation {
   }
 
   /**
-   * The group could not restore its state. What is in that node's memory is taken for lost.
+   * The group could not restore its state. The snapshot in that node's memory counts as lost.
    *
    * @return the refusal that ends the job; empty: the next group tries this or an older state
    */
@@ -171,9 +169,9 @@ public final class GroupFormation {
   }
 
   /**
-   * Returns by node what the replacements of lost members are likely to need, once for each group
-   * that has ended. Their nodes can fetch it while they start. A wrong guess costs only a transfer,
-   * because the next group orders what it needs in any case.
+   * Returns by node the shards that the replacements of lost members are likely to need, once for
+   * each group that has ended. The nodes can fetch the shards while the replacements start. A wrong
+   * guess costs only a transfer, because the next group orders what it needs in any case.
    */
   SortedMap<NodeId, ToAgent.Fetch> earlyFetches() {
     var former = state.group();
@@ -204,10 +202,10 @@ public final class GroupFormation {
   }
 
   /**
-   * The group has made a step. A group that tries an older state gives up the newer ones only now,
-   * because the user still needs them if no state loads.
+   * The group has made a step. A group that tries an older state discards the newer states only
+   * now, because the user still needs them if no state loads.
    *
-   * @return the order that records the group's start beside the checkpoints, once
+   * @return the command that records the group's start beside the checkpoints, once
    */
   Optional<ToAgent.DiscardStates> stepped() {
     if (hasStepped || start.order().restore() == null) {
@@ -239,14 +237,14 @@ public final class GroupFormation {
       next = rank < 0 ? next : rank + 1;
       (rank < 0 ? newcomers : survivors).add(worker);
     }
-    var seated =
+    var orderedNewcomers =
         former.isEmpty()
             ? HostParts.together(newcomers, node -> fleet.node(node).machine())
             : newcomers;
     List<Member> members =
         seating.applies(workers.size())
             ? seating.take(workers)
-            : RankPlan.replace(former, survivors, seated, workers.size());
+            : RankPlan.replace(former, survivors, orderedNewcomers, workers.size());
     if (layouts.differ(former.worldSize(), workers.size())) {
       parts.exchanged();
     }
@@ -277,7 +275,7 @@ public final class GroupFormation {
     }
   }
 
-  /** Their processes ask for a state later, so no saved state is chosen or given up yet. */
+  /** The processes of stand-ins ask for a state later, so no state is chosen or discarded yet. */
   private void formOfStandIns(List<WorkerId> workers, String reason, Effects<JobEvent> fx) {
     final var former = state.group();
     var members =
@@ -320,7 +318,7 @@ public final class GroupFormation {
 
   /**
    * A script that is restarted as a whole has chosen its step. Returns whether that is before the
-   * group's start, whose state is then given up.
+   * group's start, whose state is then discarded.
    */
   boolean continuesAfter(long step) {
     choice.settled();
@@ -332,7 +330,7 @@ public final class GroupFormation {
     return true;
   }
 
-  /** Takes a group of an earlier round as the newest, with what was decided for it. */
+  /** Takes a group of an earlier round as the newest, with that round's decisions. */
   void adopt(AdoptedGroup adopted, Effects<JobEvent> fx) {
     var order = adopted.form();
     var group = adopted.group();

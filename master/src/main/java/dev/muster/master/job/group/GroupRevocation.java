@@ -19,11 +19,11 @@ import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.JobDetail.Doing;
 
 /**
- * Ends a group: its nodes are told, and it is over once nothing can commit in it any more, wherever
- * its members are.
+ * Ends a group: its nodes are notified, and the group is over once nothing can commit in it,
+ * wherever its members are.
  *
  * <p>One acknowledgement fences the group: nothing commits without that member, or without the vote
- * of its machine. Without any, the leases of all have to run out.
+ * of its machine. Without an acknowledgement, the leases of all nodes have to expire.
  */
 public final class GroupRevocation {
   private final JobState state;
@@ -41,8 +41,8 @@ public final class GroupRevocation {
   /**
    * Creates the revocation stage for the groups of one job.
    *
-   * @param leftOut told of members that do not answer in time
-   * @param holders told who answers at last
+   * @param leftOut notified of members that do not answer in time
+   * @param holders notified of nodes that answer late
    */
   public GroupRevocation(
       JobState state,
@@ -66,7 +66,7 @@ public final class GroupRevocation {
     this.revocation = new Revocation(state.group(), fleet);
   }
 
-  /** Something failed, or an operator wants it. */
+  /** Revokes the group for a failure or another cause that begins a recovery. */
   void begin(GroupEndCause cause, Effects<JobEvent> fx) {
     recoveries.begin(cause, state.group().generation(), fx.nowNs());
     tellNodes(cause.text(), fx);
@@ -90,7 +90,7 @@ public final class GroupRevocation {
     tellNodes(cause, fx);
   }
 
-  /** Something more fails while it ends. */
+  /** Records another failure while the group ends. */
   void another(GroupEndCause cause, Effects<JobEvent> fx) {
     recoveries.another(cause, state.group().generation(), fx.nowNs());
   }
@@ -134,7 +134,7 @@ public final class GroupRevocation {
         new JobEvent.Overdue(state.group().generation(), awaited));
   }
 
-  /** Its agent waits for ranks to leave, and kills those that make no progress. */
+  /** The node's agent waits for its ranks to leave, and kills ranks that make no progress. */
   void stillLeaving(NodeId node, Effects<JobEvent> fx) {
     if (!revocation.acknowledged().has(node)) {
       awaitAcknowledgements(fx);
@@ -148,14 +148,14 @@ public final class GroupRevocation {
         .ifPresent(ended -> orders.send(node, new ToAgent.Revoke(ended, "it has ended"), fx));
   }
 
-  /** What the node was told may have been lost with its link. */
+  /** Repeats the revocation, which may have been lost with the node's link. */
   void repeat(NodeId node, Effects<JobEvent> fx) {
     orders.send(node, new ToAgent.Revoke(state.group().generation(), recoveries.cause()), fx);
   }
 
-  /** The group is over for this node, whose members tell what they hold. */
+  /** The group is over for this node, whose members report their steps. */
   void acknowledged(ToMaster.Revoked revoked) {
-    long newest = -1; // members that make their own groups may hold different ones
+    long newest = -1; // members that make their own groups may hold different steps
     for (var survivor : revoked.survivors()) {
       fleet.holds(survivor.worker(), survivor.appliedStep());
       newest = Math.max(newest, survivor.appliedStep());
@@ -171,7 +171,7 @@ public final class GroupRevocation {
     }
   }
 
-  /** Whether it is over; waits for the other live nodes to know what they hold. */
+  /** Whether the group is over, which needs the answer of every living node. */
   boolean done() {
     // The processes of stand-ins commit nothing that the next group would have to wait for.
     return revocation.answered()
@@ -182,9 +182,9 @@ public final class GroupRevocation {
    * Nodes that do not answer are left out as soon as another has acknowledged; if none has, or none
    * that holds the last committed step, only the end of the lease fences them.
    *
-   * <p>Ranks that make their own groups may need a whole step to leave, and their agent kills those
-   * that take longer. Its lease is renewed while it beats: the end of the lease would also kill the
-   * ranks that have left and hold the state.
+   * <p>Ranks that make their own groups may need a whole step to leave, and their agent kills ranks
+   * that take longer. The agent's lease is renewed while it sends heartbeats: the end of the lease
+   * would also kill the ranks that have left and hold the state.
    *
    * @return whether the group is over
    */
@@ -200,8 +200,8 @@ public final class GroupRevocation {
       leftOut.add(revocation.acknowledged());
       return true;
     }
-    boolean ownGroups = state.spec().worker().script();
-    if (!ownGroups) {
+    boolean isScript = state.spec().worker().script();
+    if (!isScript) {
       heartbeats.outlast(revocation);
     }
     long leftNs = leaseLeftNs(fx.nowNs());
@@ -209,13 +209,13 @@ public final class GroupRevocation {
         "generation.waiting",
         ("no worker that holds step %d acknowledged the end of generation %s:"
                 + " waiting %.1f s for its lease to expire"
-                + (ownGroups ? " or the ranks to leave" : ""))
+                + (isScript ? " or the ranks to leave" : ""))
             .formatted(steps.committed(), state.group().generation(), leftNs / 1e9));
     limit(Buggify.WAIT_EARLY, leftNs, JobEvent.Wait.LEASE, fx);
     return false;
   }
 
-  /** Until the last lease that a node of the group may hold that did not acknowledge has ended. */
+  /** Returns the time until the leases of all nodes that have not acknowledged have expired. */
   private long leaseLeftNs(long nowNs) {
     return state.group().nodes().stream()
         .filter(node -> !revocation.acknowledged().has(node))
@@ -225,9 +225,9 @@ public final class GroupRevocation {
   }
 
   /**
-   * A node tells what its members hold of a group that is over, or is not to be.
+   * A node reports the steps that its members hold of a group that is over, or will never train.
    *
-   * @return whether the next one can form sooner, or with more workers
+   * @return whether the next group can form sooner, or with more workers
    */
   boolean told(ToMaster.Revoked revoked) {
     boolean awaited = holders.answered(revoked);
@@ -241,7 +241,7 @@ public final class GroupRevocation {
     leftOut.kill(fx);
   }
 
-  /** It is over: workers are gathered for the next one. */
+  /** The group is over, and workers are gathered for the next group. */
   void end(Effects<JobEvent> fx) {
     fx.cancel(TrainingGroup.OVERDUE);
     heartbeats.renewAll();

@@ -26,13 +26,14 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * Brings a group from the choice of its workers to its first step: once the journal holds it, its
- * nodes are told, and each says when its members have met, hold the state, and have made the step.
+ * Brings a group from the choice of its workers to its first step: once the journal holds the
+ * group, its nodes get the command, and each node reports when its members have met, hold the
+ * state, and have made the step.
  */
 public final class GroupStartup {
   /**
-   * After one start timeout, or two, the agents name who does not come; ending the group before
-   * would form it with the same one again.
+   * The agents name a missing rank after one or two start timeouts. If the group ended sooner, the
+   * next group would include the same worker.
    */
   private static final int START_TIMEOUTS = 3;
 
@@ -49,15 +50,15 @@ public final class GroupStartup {
   private final CommandStore store;
   private final Map<Milestone, RollCall> reached = new EnumMap<>(Milestone.class);
   private Generation stepped = Generation.NONE; // the newest group that has made a step
-  private long adoptedStep; // that the newest group had made under earlier masters
+  private long adoptedStep; // the newest group's step under earlier masters
 
   /**
    * Creates the startup stage for the groups of one job.
    *
-   * @param formation knows what to tell the nodes
-   * @param reach told when members are to meet, and have
-   * @param fitness knows whom the group goes on without
-   * @param layouts that a group may have
+   * @param formation has the commands for the nodes
+   * @param reach notified when members are to meet, and when they have met
+   * @param fitness knows which nodes the group excludes
+   * @param layouts the layouts that a group may have
    */
   public GroupStartup(
       JobState state,
@@ -94,7 +95,7 @@ public final class GroupStartup {
     state.awaitDurable(state.group().generation());
   }
 
-  /** Earlier masters have told the nodes, which repeat how far they are. */
+  /** Earlier masters have sent the command, and the nodes repeat their milestones. */
   void adopt(AdoptedGroup adopted, Effects<JobEvent> fx) {
     formation.adopt(adopted, fx);
     adoptedStep = adopted.step();
@@ -111,7 +112,7 @@ public final class GroupStartup {
   }
 
   /**
-   * Tells the nodes of a group of stand-ins, which start their processes.
+   * Sends the command to the nodes of a group of stand-ins, which start their processes.
    *
    * @param endpoint of the store, as in {@link ToAgent.Place}
    */
@@ -121,7 +122,7 @@ public final class GroupStartup {
     begin(fx);
   }
 
-  /** Its nodes are told. */
+  /** Sends the command that forms the group to its nodes. */
   void begin(Effects<JobEvent> fx) {
     state.enter(Phase.JOINING);
     steps.begin();
@@ -154,13 +155,13 @@ public final class GroupStartup {
         });
   }
 
-  /** With the order to fetch first what the node's members are to restore from. */
+  /** Sends a node the group's command, after any command to fetch its members' state. */
   void tell(NodeId node, Effects<JobEvent> fx) {
     formation.fetch(node).ifPresent(fetch -> orders.send(node, fetch, fx));
     orders.send(node, formation.order(), fx);
   }
 
-  /** No order of an older generation means anything any more, whenever it is read. */
+  /** A command of an older generation must have no effect, whenever it arrives. */
   private void revokeFormerAgain(Effects<JobEvent> fx) {
     long number = state.group().generation().number();
     if (number > 1 && GroupBuggify.taken(Buggify.REVOKE_AGAIN, state.group(), fx)) {
@@ -177,14 +178,14 @@ public final class GroupStartup {
   }
 
   /**
-   * A node tells how far its members are.
+   * A node reports that its members have reached a milestone.
    *
-   * @return whether all have made their first step now
+   * @return whether all members have made their first step now
    */
   boolean reached(ToMaster.Reached event, Effects<JobEvent> fx) {
     var nodes = roll(event.milestone());
     final boolean before =
-        nodes.complete(); // an agent that comes back tells all it has reached again
+        nodes.complete(); // an agent that reconnects repeats its milestones
     nodes.add(event.node());
     if (event.milestone() != Milestone.JOINED) {
       steps.someRestored();
@@ -228,7 +229,7 @@ public final class GroupStartup {
     }
   }
 
-  /** All have made it. */
+  /** All members have made their first step. */
   void end(Effects<JobEvent> fx) {
     state.enter(Phase.TRAINING);
     says(fx);
@@ -238,7 +239,7 @@ public final class GroupStartup {
     recoveries.end(state.group(), steps.asWhole(), fx);
   }
 
-  /** A script that is restarted as a whole tells of its first step after its group has begun. */
+  /** A script that is restarted as a whole reports its first step after its group has begun. */
   void reachedLater(ToMaster.Reached event, Effects<JobEvent> fx) {
     confirm(event, fx);
     if (steps.asWhole() && event.milestone() == Milestone.STEPPED && event.step() > 0) {
@@ -260,7 +261,9 @@ public final class GroupStartup {
     return formation.continuesAfter(step);
   }
 
-  /** That it trains, in which layout if not the job's own, and without whom. */
+  /**
+   * Sets the status: the group trains, in which layout if not the job's, and without which nodes.
+   */
   void says(Effects<JobEvent> fx) {
     var other = layouts.words(state.group().worldSize());
     var layout = other.isEmpty() ? "" : " in the layout " + other;
@@ -269,7 +272,7 @@ public final class GroupStartup {
   }
 
   /**
-   * What it goes on from could not be read in the memory of this node, or on storage.
+   * The group's saved state could not be read in the memory of this node, or on storage.
    *
    * @return the refusal that ends the job; empty: the next group tries again
    */
@@ -282,7 +285,7 @@ public final class GroupStartup {
     return formation.refusalOfStart();
   }
 
-  /** The first rank on a node that has not made its first step; empty if it is gone. */
+  /** The first rank on a node that has not made its first step; empty if no such rank is left. */
   Optional<Worker> behind() {
     var stepped = roll(Milestone.STEPPED);
     return state.group().members().stream()

@@ -131,7 +131,7 @@ public final class MemberExits {
   /**
    * A worker is gone without a reported exit status; it is already out of the fleet.
    *
-   * @param detectNs since its node was heard of last
+   * @param detectNs the time since the worker's node was last seen
    */
   public void lost(Worker worker, String text, long detectNs, Effects<JobEvent> fx) {
     gathering.lost(worker, fx);

@@ -22,7 +22,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
 
-/** Decides whether there are enough workers for the next group, and who of them is taken. */
+/** Decides whether there are enough workers for the next group, and which workers join it. */
 final class MemberSelection {
   private final JobView job;
   private final Fleet fleet;
@@ -32,7 +32,7 @@ final class MemberSelection {
   private final ShrinkOrWait meanwhile;
   private final LayoutChoice layouts;
   private final MeshSeating seating;
-  private long lastCallNs = Long.MIN_VALUE; // end of the one for nodes of the first group
+  private long lastCallNs = Long.MIN_VALUE; // end of the first group's last call for nodes
   private int nodesWanted;
 
   MemberSelection(
@@ -87,8 +87,8 @@ final class MemberSelection {
   }
 
   /**
-   * Returns of how many of the workers that are present a group is made. One that must shrink
-   * anyway gives up less than half of them rather than split a tensor-parallel group.
+   * Returns how many of the present workers form a group. A group that must shrink anyway leaves
+   * out less than half of the workers rather than split a tensor-parallel group.
    */
   int usable(int present) {
     if (seating.tensorSize() == 1 || present >= job.spec().workers() || layouts.any()) {
@@ -100,7 +100,7 @@ final class MemberSelection {
         : present;
   }
 
-  /** Returns whether the members and spares could be seated with fewer split tensor groups. */
+  /** Returns whether the members and spares could be placed with fewer split tensor groups. */
   boolean rejoinsTensorGroups() {
     if (!seating.mayRejoin() || fleet.count().survivors() != job.group().worldSize()) {
       return false;
@@ -119,14 +119,14 @@ final class MemberSelection {
     int starting = awaited(first);
     var fewer = meanwhile.decides() ? fewerThanWanted() : List.<Integer>of();
     if (!fewer.isEmpty()) {
-      var way = meanwhile.best(fewer, starting, fx);
-      if (way.waitNs() > 0) {
+      var option = meanwhile.best(fewer, starting, fx);
+      if (option.waitNs() > 0) {
         return new Rendezvous.Decision.Wait(
-            way.waitNs(), "training with fewer workers would not be faster than waiting");
+            option.waitNs(), "training with fewer workers would not be faster than waiting");
       }
-      if (layouts.other(way.ranks()).isPresent()) {
+      if (layouts.other(option.ranks()).isPresent()) {
         return new Rendezvous.Decision.Form(
-            chosen(way.ranks(), fx), "in the layout " + layouts.words(way.ranks()));
+            chosen(option.ranks(), fx), "in the layout " + layouts.words(option.ranks()));
       }
     }
     int present = count.survivors() + candidates();
@@ -150,15 +150,15 @@ final class MemberSelection {
   }
 
   /**
-   * Returns whether a node has registered since the group ended, so that others may be on their way
-   * too. To take them in later would restart all processes of stand-ins again.
+   * Returns whether a node has registered since the group ended, so that more nodes may be on their
+   * way. To add them later would restart all processes of stand-ins again.
    */
   private boolean nodesCome() {
     return job.hasStandIns() && newestArrivalNs() >= job.gatheringSinceNs();
   }
 
   /**
-   * Returns for how long stand-ins train on, so that one restart takes in all nodes that come
+   * Returns for how long stand-ins keep training, so that one restart takes in all nodes that come
    * together.
    */
   long lastCallLeftNs(long nowNs) {
@@ -184,7 +184,7 @@ final class MemberSelection {
         && fleet.newestStep() <= 0;
   }
 
-  /** The last call begins when a node registers, so it passes while that node's workers start. */
+  /** The last call begins when a node registers, so it runs while that node's workers start. */
   private long newestNodeNs() {
     return shares.chosenNodes().stream().mapToLong(Node::registeredNs).max().orElseThrow();
   }
@@ -206,14 +206,14 @@ final class MemberSelection {
     return shares.followsNodes() ? shares.startingRanks() : fleet.count().starting();
   }
 
-  /** Workers of the groups that could form now; none: none could, or one of all. */
+  /** Returns the sizes of the groups that could form now; empty if a full group or none could. */
   private List<Integer> fewerThanWanted() {
     int present = fleet.count().survivors() + candidates();
     var sizes = layouts.sizes(Math.min(present, job.spec().workers()));
     return sizes.contains(job.spec().workers()) ? List.of() : sizes;
   }
 
-  /** What there is beside the current group; at least one spare. */
+  /** Returns the workers outside the current group, of which at least one is a spare. */
   Growth.View growth() {
     int missing = job.spec().workers() - job.group().worldSize();
     return new Growth.View(missing, candidates(), starting(), sparesSinceNs(1));
@@ -227,7 +227,7 @@ final class MemberSelection {
     return shares.mostRanks() == Integer.MAX_VALUE ? fleet.count().spares() : spares().size();
   }
 
-  /** The spares that may take a rank; those of a spare node may not. */
+  /** The spares that may take a rank; the workers of a spare node may not. */
   List<Worker> spares() {
     if (!shares.followsNodes()) {
       return withinLimits(fleet.spares());
@@ -248,7 +248,7 @@ final class MemberSelection {
     if (shares.mostRanks() == Integer.MAX_VALUE) {
       return spares;
     }
-    Map<NodeId, Integer> ranks = new HashMap<>(); // looked up, never walked
+    Map<NodeId, Integer> ranks = new HashMap<>(); // looked up, never iterated
     return spares.stream()
         .filter(spare -> {
           var node = spare.id.node();
@@ -269,8 +269,8 @@ final class MemberSelection {
   }
 
   /**
-   * A first group on fewer nodes than could carry it would be lost with one of them: last call
-   * waits for the others.
+   * A first group on too few nodes would be lost with one node, so the last call waits for more
+   * nodes.
    */
   private Rendezvous.Decision spread(Rendezvous.Decision.Form form, long nowNs) {
     int size = form.workers().size();
@@ -289,7 +289,7 @@ final class MemberSelection {
             + nodesWanted);
   }
 
-  /** The rendezvous says how many; survivors come first, newcomers are spread over the nodes. */
+  /** Chooses so many workers: survivors come first, and new workers are spread over the nodes. */
   private List<WorkerId> chosen(int size, Effects<?> fx) {
     var chosen = parts.allFirst(fleet.survivors(), size);
     if (chosen.size() < size) {
@@ -302,7 +302,7 @@ final class MemberSelection {
     return List.copyOf(withHolder(faster(chosen.subList(0, size))));
   }
 
-  /** A part of a sharded state would go with its worker. */
+  /** Replaces workers on slow nodes, unless the state is sharded and a shard would be lost. */
   private List<WorkerId> faster(List<WorkerId> chosen) {
     if (slow.isEmpty() || job.sharded()) {
       return chosen;
@@ -321,7 +321,7 @@ final class MemberSelection {
         Stream.concat(spares().stream(), fleet.spares().stream()).distinct().toList());
   }
 
-  /** A member whose place a spare on a faster node could take. */
+  /** Returns the node of a member whose place a spare on a faster node could take. */
   Optional<Node> replaceable() {
     if (slow.isEmpty() || fleet.count().spares() == 0) {
       return Optional.empty();
@@ -338,7 +338,7 @@ final class MemberSelection {
     return slow.has(fleet.node(worker.node()));
   }
 
-  /** A worker that was left out of a group may be the last one that holds steps of it. */
+  /** A worker that was left out of a group may be the only holder of the newest step. */
   private List<WorkerId> withHolder(List<WorkerId> chosen) {
     long newest = fleet.newestStep();
     if (newest > 0 && chosen.stream().noneMatch(id -> holds(id, newest))) {

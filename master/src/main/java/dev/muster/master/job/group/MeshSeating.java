@@ -22,9 +22,9 @@ import java.util.function.IntPredicate;
 import java.util.stream.IntStream;
 
 /**
- * Seats workers by the job's mesh. A tensor-parallel group that spans nodes slows every step of all
- * ranks, so keeping it whole is worth one process start or one transfer of its shards. It is never
- * worth a committed step.
+ * Assigns ranks to workers by the job's mesh. A tensor-parallel group that spans nodes slows every
+ * step of all ranks, so keeping such a group on one node is worth one process start or one transfer
+ * of its shards, but never a committed step.
  */
 public final class MeshSeating {
   private final JobView job;
@@ -32,10 +32,10 @@ public final class MeshSeating {
   private final WorkersPerNode shares;
   private final HeldShards parts;
   private final transient JobMesh mesh;
-  private int splitGroups; // of the newest group
+  private int splitGroups; // split tensor-parallel groups in the newest group
   private boolean rejoinTried; // since the members last changed
 
-  /** Seats the groups of one job. */
+  /** Creates the rank assignment for the groups of one job. */
   public MeshSeating(JobView job, Fleet fleet, WorkersPerNode shares, HeldShards parts) {
     this.job = job;
     this.fleet = fleet;
@@ -44,7 +44,7 @@ public final class MeshSeating {
     this.mesh = new JobMesh(job, fleet);
   }
 
-  /** Returns whether a group of this size is seated here. */
+  /** Returns whether a group of this size gets its ranks by the mesh. */
   boolean applies(int ranks) {
     return mesh.placement(ranks).isPresent();
   }
@@ -56,8 +56,8 @@ public final class MeshSeating {
   /**
    * Returns the worker of each rank.
    *
-   * @param chosen as without a mesh; they are taken if only they continue from the newest step
-   * @param offered all that may have a rank, among them the chosen ones
+   * @param chosen the choice without a mesh, which is kept if it continues from a later step
+   * @param offered all workers that may get a rank, including the chosen workers
    */
   List<WorkerId> seat(List<WorkerId> chosen, List<WorkerId> offered) {
     var placement = mesh.placement(chosen.size()).orElseThrow();
@@ -106,7 +106,7 @@ public final class MeshSeating {
 
   /**
    * Tells for each rank whether its worker is a survivor that gets another shard. A Java trainer
-   * then discards the one that it has, whereas a script can still hand it to other ranks.
+   * then discards its old shard, whereas a script can still hand that shard to other ranks.
    */
   private IntPredicate dropsShard(List<WorkerId> workers) {
     var former = job.group();
@@ -137,7 +137,9 @@ public final class MeshSeating {
     return members(workers);
   }
 
-  /** Members that stay are the same objects, by which the fleet sees at once who has changed. */
+  /**
+   * Members that stay are the same objects, by which the fleet sees at once which ranks changed.
+   */
   private List<Member> members(List<WorkerId> workers) {
     var former = job.group();
     var members = new ArrayList<Member>(workers.size());
@@ -149,7 +151,7 @@ public final class MeshSeating {
     return members;
   }
 
-  /** The job's newest group has followed this one. */
+  /** The job's newest group has followed {@code former}. */
   void formed(Group former, Effects<?> fx) {
     splitGroups = mesh.splitGroups(job.group());
     rejoinTried &= splitGroups > 0 && former.members().equals(job.group().members());
@@ -163,8 +165,8 @@ public final class MeshSeating {
   }
 
   /**
-   * Returns whether a process that is starting, or that will take the slot of one being killed,
-   * completes a tensor-parallel group which a group of so many ranks would otherwise split.
+   * Returns whether a process that is starting, or that will take the slot of a process being
+   * killed, completes a tensor-parallel group which a group of so many ranks would otherwise split.
    */
   boolean worthWaiting(int ranks, List<WorkerId> offered) {
     int size = mesh.placement(ranks).orElseThrow().blockSize();

@@ -30,7 +30,7 @@ final class MissingWorkerLauncher {
   private final MeshSeating seating;
   private final Restarts restarts;
   private int
-      firstWorldSize; // what the nodes added up to when the first worker started; 0: unknown
+      firstWorldSize; // the world size when the first worker started; 0: unknown
 
   MissingWorkerLauncher(
       JobView job,
@@ -114,8 +114,8 @@ final class MissingWorkerLauncher {
             count.starting(),
             job.phase() == Phase.TRAINING,
             job.firstGroup() || resumesWithoutWorkers());
-    var all = job.config().staffing();
-    return Staffing.launches(view, new Staffing.Policy(all.workers(), spares(), all.replace()));
+    var staffing = job.config().staffing();
+    return Staffing.launches(view, new Staffing.Policy(staffing.workers(), spares(), staffing.replace()));
   }
 
   /**
@@ -131,19 +131,19 @@ final class MissingWorkerLauncher {
     return later && job.firstGroup() ? 0 : job.spares();
   }
 
-  /** The workers of a resumed run replace no lost ones, so they start under --no-replace too. */
+  /** The workers of a resumed run replace no lost workers, so they start under --no-replace too. */
   private boolean resumesWithoutWorkers() {
     return !job.config().staffing().replace() && job.nodesReturn() && fleet.count().members() == 0;
   }
 
   /** A spare on a node that has all the ranks it may have cannot take a rank of another node. */
   private int unfilledRanks() {
-    int most = shares.mostRanks();
-    boolean limited = most != Integer.MAX_VALUE && !job.firstGroup();
-    if (!limited || !job.config().staffing().replace() || fleet.roomiest(most).isEmpty()) {
+    int ranksMax = shares.mostRanks();
+    boolean limited = ranksMax != Integer.MAX_VALUE && !job.firstGroup();
+    if (!limited || !job.config().staffing().replace() || fleet.roomiest(ranksMax).isEmpty()) {
       return 0;
     }
-    return job.spec().workers() - fleet.seatable(most);
+    return job.spec().workers() - fleet.seatable(ranksMax);
   }
 
   /**
@@ -155,7 +155,10 @@ final class MissingWorkerLauncher {
     }
   }
 
-  /** A spare on another node cannot complete a tensor-parallel group, so these are filled first. */
+  /**
+   * A spare on another node cannot complete a tensor-parallel group, so such groups are filled
+   * first.
+   */
   private void launchTensorGroups(Effects<JobEvent> fx) {
     var nodes = forTensorGroups(fx);
     while (!nodes.isEmpty() && missingTensorGroups() > 0) {
@@ -177,7 +180,9 @@ final class MissingWorkerLauncher {
         : job.spec().workers() / size - fleet.groupsInsideNodes(size, shares.mostRanks());
   }
 
-  /** Returns the nodes with room: first those where a group has lost a rank, then the emptiest. */
+  /**
+   * Returns the nodes with room: first the nodes where a group has lost a rank, then the emptiest.
+   */
   private Queue<Node> forTensorGroups(Effects<JobEvent> fx) {
     if (missingTensorGroups() <= 0 || fleet.roomiest(Integer.MAX_VALUE).isEmpty()) {
       return new ArrayDeque<>(0);
@@ -210,7 +215,9 @@ final class MissingWorkerLauncher {
         && node.alive() + more <= Math.min(shares.mostRanks(), shareOfNode(fx));
   }
 
-  /** In whole tensor-parallel groups, or single workers would be started that none can use. */
+  /**
+   * Returns a node's share in whole tensor-parallel groups, since no group could use the remainder.
+   */
   private int shareOfNode(Effects<JobEvent> fx) {
     int size = seating.tensorSize();
     int share = shares.ofNode(job.spec().workers() + job.spec().spares(), fx.nowNs());
@@ -235,11 +242,11 @@ final class MissingWorkerLauncher {
     return fx.buggified(point, job.highest().number());
   }
 
-  /** At first no node gets more than its share: the others may still be on their way. */
+  /** At first no node gets more than its share: other nodes may still be on their way. */
   private int perNodeLimit(Effects<JobEvent> fx) {
     var spec = job.spec();
-    int most = shares.mostRanks();
-    int limit = most == Integer.MAX_VALUE ? most : most + spec.spares();
+    int ranksMax = shares.mostRanks();
+    int limit = ranksMax == Integer.MAX_VALUE ? ranksMax : ranksMax + spec.spares();
     return job.firstGroup() && buggified(Buggify.CROWDED_START, fx)
         ? limit
         : Math.min(limit, shareOfNode(fx));

@@ -49,16 +49,16 @@ public final class QuorumWait {
   private final Restarts restarts;
 
   /**
-   * For the groups of one job.
+   * Creates the wait for the groups of one job.
    *
-   * @param shares how many ranks and processes one node gets
-   * @param parts knows which parts of the state the workers hold
-   * @param holders that may hold later steps in their workers
+   * @param shares knows how many ranks and processes one node gets
+   * @param parts knows which shards of the state the workers hold
+   * @param holders the absent nodes whose workers may hold later steps
    * @param inventory finds out which checkpoints are on storage
-   * @param storage knows which nodes share it
-   * @param fitness knows whom the group goes on without, and whom it had better
+   * @param storage knows which nodes share the storage
+   * @param fitness knows which nodes are excluded, and which are slow
    * @param recoveries know what another group costs
-   * @param layouts that a group may have
+   * @param layouts the layouts that a group may have
    */
   public QuorumWait(
       JobState state,
@@ -93,7 +93,7 @@ public final class QuorumWait {
     this.replacement = new StragglerReplacement(state, recoveries);
   }
 
-  /** A new master has to ask what the former one did not write down. */
+  /** A new master has to ask the nodes again for answers that were not journaled. */
   void masterReplaced() {
     inventory.masterReplaced();
     storage.masterReplaced();
@@ -114,7 +114,7 @@ public final class QuorumWait {
     }
   }
 
-  /** It could join a group. */
+  /** A worker is ready to join a group. */
   void ready(WorkerId worker) {
     restarts.started();
     fleet.worker(worker).filter(Worker::ready).ifPresent(meanwhile::ready);
@@ -130,14 +130,14 @@ public final class QuorumWait {
 
   /**
    * Returns whether the next decision is left to a {@link JobEvent.Recheck} that follows shortly.
-   * Where ranks belong to nodes, each decision ranks all nodes, so to make one for every message of
+   * Where ranks belong to nodes, each decision sorts all nodes, so a decision for every message of
    * a large fleet would take quadratic time.
    */
   boolean postpones(Effects<JobEvent> fx) {
     if (fleet.nodes().size() <= FEW_NODES || !shares.followsNodes()) {
       return false;
     }
-    // A fixed grid, so that a steady flow of messages does not move the time on.
+    // A fixed grid, so that a steady flow of messages does not postpone the recheck.
     fx.timer("batch", BATCH_NS - Math.floorMod(fx.nowNs(), BATCH_NS), new JobEvent.Recheck());
     return true;
   }
@@ -149,14 +149,14 @@ public final class QuorumWait {
     }
   }
 
-  /** It can be asked. */
+  /** A node has registered, and can be asked about the storage. */
   void nodeBack(NodeId node, Effects<JobEvent> fx) {
     meanwhile.back(node, fx.nowNs());
     inventory.nodeBack(node, fx);
     storage.nodeBack(node, fx);
   }
 
-  /** It answers. */
+  /** A node has listed the checkpoints on storage. */
   void listed(ToMaster.CheckpointsListed listed, Effects<JobEvent> fx) {
     inventory.listed(listed, fx);
   }
@@ -175,7 +175,7 @@ public final class QuorumWait {
     }
   }
 
-  /** Starts a worker in the place of one that has retired, even if lost ones are not replaced. */
+  /** Starts a worker in the place of a retired worker, even if lost workers are not replaced. */
   void replace(NodeId node, Effects<JobEvent> fx) {
     boolean hasRoom = fleet.node(node).freeSlots() > 0;
     if (fleet.node(node).takesPart()
@@ -186,7 +186,7 @@ public final class QuorumWait {
     }
   }
 
-  /** What is to be done now; empty: it waits, and {@link JobEvent.Recheck} follows. */
+  /** Returns the decision to act on; empty: the job waits, and {@link JobEvent.Recheck} follows. */
   Optional<Rendezvous.Decision> decide(Effects<JobEvent> fx) {
     if (state.paused()) {
       status.says(Doing.WAITING, PAUSED, fx);
@@ -202,9 +202,9 @@ public final class QuorumWait {
     if (waitsForHolder(fx)) {
       return Optional.empty();
     }
-    var unknown = inventory.insist(fx);
-    if (unknown.isPresent()) {
-      return Optional.of(new Rendezvous.Decision.GiveUp(unknown.get()));
+    var storageProblem = inventory.insist(fx);
+    if (storageProblem.isPresent()) {
+      return Optional.of(new Rendezvous.Decision.GiveUp(storageProblem.get()));
     }
     long inventoryLeftNs = inventory.leftNs(fx.nowNs());
     if (inventoryLeftNs > 0) {
@@ -220,7 +220,7 @@ public final class QuorumWait {
       recheckIn(checkLeftNs, fx);
       return Optional.empty();
     }
-    if (tooFew() && launching.backsOff(fx)) { // else the group would shrink: no worker is starting
+    if (tooFew() && launching.backsOff(fx)) { // no worker starts, so the group would shrink
       status.says(Doing.WAITING, Restarts.WAITING, fx);
       return Optional.empty();
     }
@@ -328,7 +328,7 @@ public final class QuorumWait {
     return size > state.group().worldSize() && meanwhile.growthPays(size, fx);
   }
 
-  /** For whose sake the group ends now; empty: it goes on until others are ready, too. */
+  /** Returns the spare for which the group ends now; empty: the group waits for more spares. */
   Optional<WorkerId> newcomer(Effects<JobEvent> fx) {
     long waitNs =
         Math.max(
@@ -356,7 +356,7 @@ public final class QuorumWait {
     return state.spec().replace() && !state.hasStandIns() && selection.rejoinsTensorGroups();
   }
 
-  /** Why the group that trains ends for the sake of a faster node; empty: it goes on. */
+  /** Why the group that trains ends for the sake of a faster node; empty: the group continues. */
   Optional<String> faster(Effects<JobEvent> fx) {
     var node =
         state.spec().replace() && !state.hasStandIns()

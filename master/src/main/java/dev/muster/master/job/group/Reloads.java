@@ -30,7 +30,7 @@ import java.util.Set;
  * <pre>
  *   SAVING    the group halts and ends, and its members save a snapshot   then ENDING
  *   ENDING    all workers exit                                            then STARTING
- *   STARTING  new ones start where the members were                       then TRYING
+ *   STARTING  new workers start where the members were                    then TRYING
  *   TRYING    groups form from the snapshot, until one commits a step     then IDLE
  *   WAITING   the new code has failed before that, and no worker runs     ENDING on request
  * </pre>
@@ -38,14 +38,14 @@ import java.util.Set;
  * <p>If the snapshot cannot be saved, the former workers continue.
  */
 public final class Reloads {
-  /** Why a run cannot be reloaded, paused or resized, and why no node of it can be cordoned. */
+  /** Why a run cannot be reloaded, paused or resized, and why none of its nodes can be cordoned. */
   public static final String NO_STATE =
       "Muster holds no state of this run: its training has not begun, or its script uses neither"
           + " muster.resumable, muster.elastic nor a framework with an adapter";
 
   static final String CAUSE = "the run is reloaded";
 
-  /** The signals that come from outside; any other one is a crash of the program. */
+  /** The signals that come from outside; any other signal is a crash of the program. */
   private static final Set<Integer> SENT_SIGNALS = Set.of(1, 2, 9, 15);
 
   /** Hang detection is off during a halt, so a step that never ends needs this limit. */
@@ -69,14 +69,14 @@ public final class Reloads {
   private final DrainHalt halt;
   private final OutdatedWorkers outdated;
   private Stage stage = Stage.IDLE;
-  private Revision trained = Revision.NONE; // the newest that has committed a step
-  private Revision wanted = Revision.NONE; // the next request builds on it, also if it has failed
+  private Revision trained = Revision.NONE; // the newest revision with a committed step
+  private Revision wanted = Revision.NONE; // the next request's base, even after a failure
   private int requests;
-  private long sinceNs; // in this stage
+  private long sinceNs; // when this stage began
   private boolean hasBegun; // the new processes have begun a training with snapshots
   private String problem = ""; // why the run waits
 
-  /** For the reloads of one job. */
+  /** Creates the handler for the reloads of one job. */
   public Reloads(
       JobState state,
       Fleet fleet,
@@ -150,7 +150,7 @@ public final class Reloads {
     }
   }
 
-  /** The line that resumes a run does not show what its workers are started with. */
+  /** The command line that resumes a run does not show what its workers are started with. */
   private void remind(Effects<JobEvent> fx) {
     if (trained.arguments() != null || !trained.settings().isEmpty()) {
       var text = "since reload %d, workers start with %s";
@@ -176,7 +176,8 @@ public final class Reloads {
   /**
    * Halts a group that trains, and returns whether the group ends now.
    *
-   * @param draining whether it is about to halt for a drain, which does as well
+   * @param draining whether the group is about to halt for a drain, whose halt serves the reload
+   *     too
    */
   boolean endsGroup(boolean draining, Effects<JobEvent> fx) {
     if (state.launchesWithheld()) { // its members are outdated

@@ -20,7 +20,7 @@ import dev.muster.protocol.message.ToMaster;
  *
  * <pre>
  *   IDLE       all nodes of the group save files           CHECKING   the storage is checked
- *   CHECKING   the nodes have answered, or are overdue     SENDING    the rounds run
+ *   CHECKING   the nodes have answered, or are overdue     SENDING    checkpoint rounds run
  *   any        the group ends                              IDLE
  * </pre>
  */
@@ -64,7 +64,10 @@ public final class ScriptFiles {
     saving = new RollCall(job.group());
   }
 
-  /** Has the nodes fetch what they lack, unless the ranks have chosen their state already. */
+  /**
+   * Has the nodes fetch the shards that they lack, unless the ranks have chosen their state
+   * already.
+   */
   void prefetch(Effects<JobEvent> fx) {
     if (saving != null && saving.isEmpty() && job.files().used()) {
       search.prefetch(fx);
@@ -86,9 +89,9 @@ public final class ScriptFiles {
     }
   }
 
-  /** The rounds measure the speed of training from this step on. */
+  /** The checkpoint rounds measure the speed of training from this step on. */
   private void continueAfter(long step) {
-    // A training that has not used its state gives it up only with its own first snapshot.
+    // A training that has not used its state discards that state only with its own first snapshot.
     long unused = choice.loading().map(saved -> saved.point().step()).orElse(0L);
     ledger.begins(job.group().generation(), Math.max(step, unused));
     choice.settled();
@@ -109,7 +112,8 @@ public final class ScriptFiles {
   }
 
   /**
-   * Returns whether the rounds begin now; {@link JobEvent.Recheck} follows if a check is overdue.
+   * Returns whether the checkpoint rounds begin now; {@link JobEvent.Recheck} follows if a check is
+   * overdue.
    */
   boolean beginsRounds(Effects<JobEvent> fx) {
     if (stage != Stage.CHECKING || job.phase() != Phase.TRAINING) {
@@ -135,7 +139,7 @@ public final class ScriptFiles {
     stage = stage == Stage.CHECKING ? Stage.IDLE : stage;
   }
 
-  /** What the node was told may have been lost with its link, and its memory is known now. */
+  /** The node may have lost commands with its link, and its snapshots are known again. */
   void nodeBack(NodeId node, Effects<JobEvent> fx) {
     prefetch(fx);
     if (stage == Stage.CHECKING && job.group().spans(node)) {

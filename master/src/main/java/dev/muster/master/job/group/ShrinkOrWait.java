@@ -15,9 +15,9 @@ import java.util.OptionalLong;
 import java.util.TreeMap;
 
 /**
- * What workers do until others have taken the places of those that were lost: wait, or train with
- * fewer, whichever makes more steps. So a group may change twice for one loss; near the end of a
- * job the second change costs more than it brings.
+ * Decides what the survivors do until the lost workers are replaced: wait, or train with fewer
+ * ranks, whichever makes more steps. So a group may change twice for one loss; near the end of a
+ * job the second change costs more than it gains.
  */
 final class ShrinkOrWait {
   private static final double SECOND = 1e9;
@@ -26,12 +26,12 @@ final class ShrinkOrWait {
   private final LayoutChoice layouts;
   private final Recoveries recoveries;
   private final StepTimeByWorldSize tempo;
-  private final Mean starts = new Mean(); // of processes, until they are ready
-  private final Mean absences = new Mean(); // of nodes that were lost and came back
-  private final TreeMap<NodeId, Long> away = new TreeMap<>(); // since when
-  private Generation weighed = Generation.NONE; // the group after whose end this was told
+  private final Mean starts = new Mean(); // seconds from a launch to readiness
+  private final Mean absences = new Mean(); // seconds until a lost node returned
+  private final TreeMap<NodeId, Long> away = new TreeMap<>(); // when each node was lost
+  private Generation weighed = Generation.NONE; // the ended group whose choice was logged
   private int chosen; // ranks; 0: to wait
-  private Generation small = Generation.NONE; // the group that stays as it is
+  private Generation small = Generation.NONE; // the group for which growth does not pay
 
   ShrinkOrWait(JobView job, LayoutChoice layouts, Recoveries recoveries) {
     this.job = job;
@@ -41,10 +41,10 @@ final class ShrinkOrWait {
   }
 
   /**
-   * What the workers that are there do.
+   * The choice for the workers that are present.
    *
-   * @param waitNs for so long they wait; 0: they train
-   * @param ranks that do
+   * @param waitNs how long the workers wait; 0: they train
+   * @param ranks how many ranks train
    */
   record Way(long waitNs, int ranks) {}
 
@@ -62,7 +62,7 @@ final class ShrinkOrWait {
     }
   }
 
-  /** Whether it is for this class to say; otherwise others are waited for as long as they start. */
+  /** Whether this class decides; otherwise the job waits for as long as workers are starting. */
   boolean decides() {
     return job.config().trainsMeanwhile() && !job.firstGroup() && tempo.known();
   }
@@ -102,10 +102,10 @@ final class ShrinkOrWait {
   }
 
   /**
-   * By the steps of the next hour.
+   * Returns the choice that makes the most steps in the next hour.
    *
    * @param sizes the world sizes that could form now, all smaller than wanted
-   * @param starting others that were launched and are not ready yet
+   * @param starting how many workers were launched and are not ready yet
    */
   Way best(List<Integer> sizes, int starting, Effects<JobEvent> fx) {
     double replaced = replacedSeconds(starting, fx.nowNs());
@@ -132,7 +132,7 @@ final class ShrinkOrWait {
         : String.format(Locale.ROOT, "lost workers are replaced in about %.1f s: ", replaced);
   }
 
-  /** Whatever takes longer than it usually does may take as long again. */
+  /** A replacement that is overdue is expected to take as long again. */
   private double replacedSeconds(int starting, long nowNs) {
     double usual =
         starting > 0

@@ -13,15 +13,15 @@ import java.util.TreeSet;
 
 /**
  * Judges the exits of stand-ins. Their processes all end with their group, in any order and in any
- * way, so only one exit of a group is its cause. A rank that has lost a peer is a bystander: it is
- * charged only if the group is over and no other rank has been the cause.
+ * way, so only one exit is the cause of a group's end. A rank that has lost a peer is a bystander:
+ * it is charged only if the group is over and no other rank has been the cause.
  */
 final class StandInExits {
 
   private final JobView job;
-  private final Set<WorkerId> finished = new TreeSet<>(); // of the newest group
-  private boolean awaitsCause = true; // of the end of the newest group
-  private Casualty bystander; // the first; null: none, or a cause is known
+  private final Set<WorkerId> finished = new TreeSet<>(); // members of the newest group
+  private boolean awaitsCause = true; // the newest group's end has no cause yet
+  private Casualty bystander; // the first bystander; null: none, or a cause is known
 
   StandInExits(JobView job) {
     this.job = job;

@@ -18,9 +18,9 @@ public final class Successors {
   private final LayoutChoice layouts;
   private final QuorumWait gathering;
   private Generation generation = Generation.NONE;
-  private int launched; // while that generation trains
+  private int launched; // successors launched while that generation trains
 
-  /** For the drains of one job. */
+  /** Creates the tracker for the drains of one job. */
   public Successors(
       JobView job, Fleet fleet, WorkersPerNode shares, LayoutChoice layouts, QuorumWait gathering) {
     this.job = job;
@@ -31,8 +31,8 @@ public final class Successors {
   }
 
   /**
-   * Starts those that are missing where there is room: at most one for each rank that leaves,
-   * besides those that complete tensor-parallel groups.
+   * Starts the missing successors where there is room: at most one for each rank that leaves, in
+   * addition to workers that complete tensor-parallel groups.
    */
   void launch(Effects<JobEvent> fx) {
     if (shares.followsNodes()) {
@@ -44,7 +44,7 @@ public final class Successors {
     }
     gathering.launchTensorGroups(fx);
     int leaving = fleet.workers(w -> w.member() && fleet.node(w.id.node()).leaves()).size();
-    int missing = job.spec().replace() ? job.group().worldSize() - seats(Worker::eligible) : 0;
+    int missing = job.spec().replace() ? job.group().worldSize() - possibleRanks(Worker::eligible) : 0;
     for (int left = Math.min(missing, leaving - launched); left > 0; left--) {
       var node = fleet.roomiest(shares.mostRanks());
       if (node.isEmpty()) {
@@ -57,10 +57,10 @@ public final class Successors {
 
   /** Whether the next group would be larger with workers that are still starting. */
   boolean starting() {
-    return ready() < Math.min(job.spec().workers(), seats(Worker::eligible));
+    return ready() < Math.min(job.spec().workers(), possibleRanks(Worker::eligible));
   }
 
-  /** Whether those that are ready are enough for a group. */
+  /** Whether the ready workers are enough for a group. */
   boolean suffice() {
     return suffice(ready());
   }
@@ -72,18 +72,18 @@ public final class Successors {
   /** Whether a group could form if this node left too. */
   boolean sufficeWithout(NodeId node) {
     return suffice(
-        seats(worker ->
+        possibleRanks(worker ->
             !worker.id.node().equals(node)
                 && worker.eligible()
                 && (worker.ready() || worker.member())));
   }
 
   private int ready() {
-    return seats(worker -> worker.eligible() && worker.ready());
+    return possibleRanks(worker -> worker.eligible() && worker.ready());
   }
 
   /** How many of these workers could have a rank on a node that stays. */
-  private int seats(Predicate<Worker> which) {
+  private int possibleRanks(Predicate<Worker> which) {
     return fleet.nodes().stream()
         .filter(node -> !node.leaves())
         .mapToInt(node ->

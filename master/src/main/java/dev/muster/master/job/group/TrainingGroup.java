@@ -23,14 +23,15 @@ import java.util.stream.Stream;
 
 /**
  * The group of a job: gather, form, train, revoke, gather again (ULFM: revoke, agree, shrink). The
- * agreement itself is made in the data plane; here the nodes only report which step it ended with.
+ * agreement itself is made in the data plane; here the nodes only report the agreed step.
  *
  * <p>Each stage is a class: {@link QuorumWait}, {@link GroupFormation}, {@link GroupStartup},
- * {@link GroupCheckpoints} while it trains, {@link GroupEnding}. This one leads from one to the
- * next. A worker keeps its process from group to group, unless it retires; a stand-in always does.
+ * {@link GroupCheckpoints} while it trains, {@link GroupEnding}. This class leads from one stage to
+ * the next. A worker keeps its process from group to group, unless it retires; a stand-in always
+ * retires.
  */
 public final class TrainingGroup {
-  /** Timer of what a group waits for while it joins or ends, one thing at a time. */
+  /** The timer of the one wait that a group has while it joins or ends. */
   static final String OVERDUE = "overdue";
 
   private final JobState state;
@@ -140,8 +141,9 @@ public final class TrainingGroup {
   /**
    * A new master took over.
    *
-   * @param groupStays a group that trains goes on as it is; otherwise another one is formed
-   * @param isReopened the job had ended in order, so the next group recovers from nothing
+   * @param groupStays whether a training group continues unchanged; otherwise a new group forms
+   * @param isReopened whether the job had ended in an orderly way, so that the next group is no
+   *     recovery
    */
   public void masterReplaced(boolean groupStays, boolean isReopened, Effects<JobEvent> fx) {
     gathering.masterReplaced();
@@ -188,8 +190,8 @@ public final class TrainingGroup {
   }
 
   /**
-   * Its members have not heard that a master was gone. To this one it is as if all links had ended:
-   * nodes come back and tell what has happened, or are given up.
+   * The members do not notice a change of master. To the new master, all links have ended: nodes
+   * reconnect and report what has happened, or are declared dead.
    */
   private void goOn(Effects<JobEvent> fx) {
     if (state.phase() == Phase.TRAINING) {
@@ -201,7 +203,7 @@ public final class TrainingGroup {
 
   // ---- gather
 
-  /** Starts what is missing and forms the next group if its members are there. */
+  /** Starts the missing workers, and forms the next group if its members are ready. */
   public void gather(Effects<JobEvent> fx) {
     if (ending.finishing() || !rest.look(fx)) {
       return;
@@ -212,13 +214,13 @@ public final class TrainingGroup {
       return;
     }
     fitness.look(fx);
-    boolean others = reach.look(fx);
+    boolean hasChanged = reach.look(fx);
     var obstacle = reach.obstacle();
     if (obstacle.isPresent()) {
       end(obstacle.get(), fx);
       return;
     }
-    if (others && state.phase() == Phase.TRAINING) {
+    if (hasChanged && state.phase() == Phase.TRAINING) {
       joining.says(fx);
     }
     if (state.phase() == Phase.TRAINING) {
@@ -313,9 +315,9 @@ public final class TrainingGroup {
   }
 
   /**
-   * A node is to have no ranks for a while, or to have some again.
+   * Cordons or uncordons a node.
    *
-   * @return why that cannot be; empty: it is under way
+   * @return why the request is refused; empty if the change is under way
    */
   public Optional<String> rest(JobEvent.RestRequested request, Effects<JobEvent> fx) {
     return request.rest()
@@ -338,13 +340,13 @@ public final class TrainingGroup {
     }
   }
 
-  /** A node tells whom it could not connect to, when it was asked to try. */
+  /** A node reports which peers its connectivity probe could not reach. */
   public void peersTried(ToMaster.PeersTried told, Effects<JobEvent> fx) {
     reach.told(told);
     gather(fx);
   }
 
-  /** A node tells whether it is fit to train. */
+  /** A node reports the result of its health check. */
   public void nodeTried(ToMaster.NodeTried told, Effects<JobEvent> fx) {
     if (fitness.told(told, fx.nowNs())) {
       gather(fx);
@@ -375,7 +377,7 @@ public final class TrainingGroup {
     return fitness.verdictOn(node);
   }
 
-  /** Returns whether the other nodes could train at once if this one left. */
+  /** Returns whether the other nodes could train at once if this node left. */
   public boolean continuesWithout(Node node) {
     return drain.continuesWithout(node.id);
   }
@@ -425,7 +427,7 @@ public final class TrainingGroup {
     }
   }
 
-  /** Some ranks have not come to the store at which the others wait. */
+  /** Some ranks have not come to the store at which the other ranks wait. */
   public void ranksMissing(ToMaster.RanksMissing told, Effects<JobEvent> fx) {
     joining.store().missing(told, fx);
   }
@@ -439,7 +441,9 @@ public final class TrainingGroup {
     }
   }
 
-  /** A member is slow, and whatever waits for it is to wait on. */
+  /**
+   * A member is slow but makes progress, so the time limit of its group's start or end restarts.
+   */
   public void progressing(ToMaster.Progressing told, Effects<JobEvent> fx) {
     if (joins(told.generation())) {
       joining.limit(fx);
@@ -466,7 +470,7 @@ public final class TrainingGroup {
       fx.cancel(OVERDUE);
       revoking.settle(fx);
       joining.end(fx);
-      if (!state.haltsAtSnapshot() || event.step() > 0) { // else the script has only begun
+      if (!state.haltsAtSnapshot() || event.step() > 0) { // step 0: the script only began
         reloads.trains(fx);
       }
       gathering.trains(fx);
@@ -513,7 +517,10 @@ public final class TrainingGroup {
     }
   }
 
-  /** Charged to the first rank that is behind, so that a group which never starts ends the job. */
+  /**
+   * Charges a late start to the first rank that is behind, so that a group which never starts ends
+   * the job.
+   */
   private void notStarted(Generation generation, Effects<JobEvent> fx) {
     String text =
         "generation " + generation + " did not start training in time: " + joining.missing();
@@ -531,7 +538,7 @@ public final class TrainingGroup {
 
   // ---- train
 
-  /** Returns the rounds of copies and checkpoints. */
+  /** Returns the checkpoint rounds and copy rounds. */
   public GroupCheckpoints checkpoints() {
     return checkpoints;
   }
@@ -550,14 +557,14 @@ public final class TrainingGroup {
     }
   }
 
-  /** A former master has lent the ranges of this group. */
+  /** A former master has leased the data ranges of this group. */
   public void rangesUnknown(Generation generation, Effects<JobEvent> fx) {
     if (data.lentByFormer() && state.isNewest(generation)) {
       end("the leases of data ranges were lost with the previous master", fx);
     }
   }
 
-  /** The training loss is NaN or infinite, or a number again. */
+  /** The training loss is NaN or infinite, or finite again. */
   public void lossNotFinite(ToMaster.LossNotFinite told, Effects<JobEvent> fx) {
     divergence.told(told, fx).ifPresent(reason -> end(reason, fx));
   }
@@ -592,7 +599,7 @@ public final class TrainingGroup {
     groupEnding.end(cause, fx);
   }
 
-  /** Members of a node have saved what they held of a group that is over. */
+  /** Members of a node have saved their state of a group that is over. */
   public void lastSaved(ToMaster.LastSaved saved, Effects<JobEvent> fx) {
     if (handover.told(saved)) {
       gather(fx);
@@ -617,7 +624,7 @@ public final class TrainingGroup {
     }
   }
 
-  /** A node is linked again: repeat the order it may have missed. */
+  /** A node is linked again: repeats the command that the node may have missed. */
   public void nodeBack(NodeId node, ToMaster.Register register, Effects<JobEvent> fx) {
     anomalies.nodeBack(node, fx);
     revoking.nodeBack(node, register, fx);
@@ -638,7 +645,7 @@ public final class TrainingGroup {
       revoking.repeat(node, fx);
     } else if (state.phase() == Phase.JOINING
         && (register.seen().isBefore(state.group().generation())
-            || state.hasStandIns())) { // the order for the store has the same generation
+            || state.hasStandIns())) { // the store's command has the same generation
       joining.tell(node, fx);
     } else if (state.phase() == Phase.TRAINING) {
       checkpoints.nodeBack(node, fx);

@@ -22,16 +22,16 @@ import dev.muster.protocol.message.ToMaster;
 import java.util.Optional;
 import java.util.Set;
 
-/** Says of a worker that ended, is lost or hangs what kind of failure that is. */
+/** Classifies the failure of a worker that has exited, is lost or hangs. */
 public final class WorkerFailures {
   /**
    * A worker that can do no more for the job.
    *
-   * @param text who and how, for people
-   * @param detectNs since it happened
+   * @param text which worker failed and how, for the user
+   * @param detectNs the time since the failure
    */
   record Casualty(Failure failure, String text, long detectNs) {
-    /** Why its group ends, if it was in one. */
+    /** Why the worker's group ends, if the worker was a member. */
     GroupEndCause cause() {
       return new GroupEndCause(text, failure.worker(), detectNs, false);
     }
@@ -47,7 +47,7 @@ public final class WorkerFailures {
   /**
    * Creates the classifier for the managed workers of one job.
    *
-   * @param doomed told of workers with a hang verdict
+   * @param doomed receives the workers with a hang verdict
    */
   public WorkerFailures(
       JobView job,
@@ -64,7 +64,7 @@ public final class WorkerFailures {
     this.doomed = doomed;
   }
 
-  /** A script that ends with its group has this last word on its steps. */
+  /** The exit of a script that ends with its group reports the script's last step. */
   void retired(ToMaster.WorkerExited exited) {
     if (job.hasStandIns() && job.isNewest(exited.generation())) {
       steps.witnessed(exited.appliedStep());
@@ -86,10 +86,10 @@ public final class WorkerFailures {
                     report.step())));
   }
 
-  /** Empty: it was to end. */
+  /** Returns the casualty of an exit; empty if the worker was to be killed. */
   Optional<Casualty> exited(ToMaster.WorkerExited exited, Worker worker, Effects<JobEvent> fx) {
     if (job.group().contains(worker.id) && job.isNewest(exited.generation())) {
-      steps.stoppedAt(exited.appliedStep()); // newer than the last beat
+      steps.stoppedAt(exited.appliedStep()); // newer than the last heartbeat
     }
     String text = "%s %s".formatted(describe(worker), how(exited) + exited.remark());
     boolean hasStep = !steps.unseen() && !job.hasStandIns();
@@ -132,30 +132,30 @@ public final class WorkerFailures {
    * Has a hung worker killed and returns the casualty; empty if the worker is already gone or
    * condemned, or the verdict is from an older group.
    */
-  Optional<Casualty> hung(ToMaster.WorkerHung told, Effects<JobEvent> fx) {
-    var worker = fleet.worker(told.worker()).filter(w -> !w.condemned());
-    if (worker.isEmpty() || told.generation().isBefore(job.group().generation())) {
+  Optional<Casualty> hung(ToMaster.WorkerHung verdict, Effects<JobEvent> fx) {
+    var worker = fleet.worker(verdict.worker()).filter(w -> !w.condemned());
+    if (worker.isEmpty() || verdict.generation().isBefore(job.group().generation())) {
       fx.note(
           "verdict.refused",
           "refused: hang verdict of an older group: worker=%s generation=%s current=%s"
-              .formatted(told.worker(), told.generation(), job.group().generation()));
+              .formatted(verdict.worker(), verdict.generation(), job.group().generation()));
       return Optional.empty();
     }
     String text =
         "%s hangs in step %d: no progress for %.1f s: %s; killed"
             .formatted(
                 describe(worker.get()),
-                told.appliedStep() + 1,
-                told.stalledNs() / 1e9,
-                told.evidence());
-    fx.note(WorkerNote.of("worker.hung", text, job.group(), worker.get(), told.appliedStep()));
+                verdict.appliedStep() + 1,
+                verdict.stalledNs() / 1e9,
+                verdict.evidence());
+    fx.note(WorkerNote.of("worker.hung", text, job.group(), worker.get(), verdict.appliedStep()));
     fleet.condemn(worker.get());
-    doomed.add(told.worker());
-    orders.send(told.worker().node(), new ToAgent.Kill(told.worker(), 0, "hangs"), fx);
-    return Optional.of(new Casualty(hang(worker.get()), text, told.stalledNs()));
+    doomed.add(verdict.worker());
+    orders.send(verdict.worker().node(), new ToAgent.Kill(verdict.worker(), 0, "hangs"), fx);
+    return Optional.of(new Casualty(hang(worker.get()), text, verdict.stalledNs()));
   }
 
-  /** It keeps the others waiting. */
+  /** Returns the failure of a worker that keeps the other ranks waiting. */
   Failure hang(Worker worker) {
     return failure(worker, FailureKind.HANG, Exit.signal(9), "");
   }

@@ -7,8 +7,8 @@ import dev.muster.master.job.state.Recoveries;
 import dev.muster.protocol.core.Effects;
 
 /**
- * Passes the state from the workers of a group that has ended to those of a reload. Workers that
- * outlive their group stay if they cannot save.
+ * Passes the state from the workers of a group that has ended to the new workers of a reload.
+ * Workers that outlive their group stay if they cannot save.
  */
 public final class WorkerHandover {
   private final JobView job;
@@ -18,9 +18,9 @@ public final class WorkerHandover {
   private final LayoutHandover memory;
 
   /**
-   * For the reloads of one job.
+   * Creates the handover for the reloads of one job.
    *
-   * @param memory has members save what they hold in the memory of their hosts
+   * @param memory has members save their state in the memory of their hosts
    */
   public WorkerHandover(
       JobView job, Recoveries recoveries, QuorumWait gathering, LayoutHandover memory) {
@@ -31,7 +31,7 @@ public final class WorkerHandover {
     this.memory = memory;
   }
 
-  /** Has the former workers save their state, and returns whether they are through with it. */
+  /** Has the former workers save their state, and returns whether they have all answered. */
   boolean hasSaved(Effects<JobEvent> fx) {
     return memory.answered("a reload", fx);
   }

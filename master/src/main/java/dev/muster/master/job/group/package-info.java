@@ -1,11 +1,11 @@
 /**
  * The life cycle of a group. {@link TrainingGroup} forms, revokes, shrinks and grows groups of
- * workers, also of those for which their agents stand in. The package also schedules node health
- * checks and connectivity checks.
+ * workers, including stand-ins. The package also schedules node health checks and connectivity
+ * checks.
  *
  * <p>The autopilot or an operator may ask to cordon a slow node, and {@code CordonedNodes} decides.
- * It refuses if too few workers are ready elsewhere or the node has all ranks, and has shards that
- * only this node holds saved first. A cordon ends when the other nodes are too few, when the node
+ * It refuses if too few workers are ready elsewhere or the node has all ranks. Shards that only
+ * this node holds are saved first. A cordon ends when the other nodes are too few, when the node
  * holds a later step than they do, or when its agent restarts.
  */
 package dev.muster.master.job.group;

@@ -5,18 +5,20 @@ import java.util.stream.Stream;
 
 /**
  * Whether a saved state belongs to the training that is about to begin. A script with several
- * trainings, such as folds, may skip those that it has finished, and a script with one may have
- * been edited.
+ * trainings, such as folds, may skip the trainings that it has finished, and a script with one
+ * training may have been edited.
  */
 enum Kinship {
   SAME,
-  /** The state is that of another training, so this one begins by itself. */
+  /** The state belongs to another training, so the new training begins without it. */
   ANOTHER,
-  /** The rank runs another script than the one that has not finished the state's training. */
+  /** The state's training has not finished, and the rank runs another script. */
   CHANGED,
-  /** An edit may have changed the training's class or length, or the script may be at another. */
+  /**
+   * The training's class or length differs, because of an edit or because it is another training.
+   */
   RENAMED,
-  /** The run stops. */
+  /** The state's training has ended, and the signs leave the question open, so the run stops. */
   UNCLEAR,
   /** The training gets the state, and the user a warning. */
   LIKELY_SAME;
@@ -55,7 +57,9 @@ enum Kinship {
     return hasEnded && (otherFolder || hasMoved) ? UNCLEAR : SAME;
   }
 
-  /** Another folder alone proves nothing: the user may have chosen it, or chance. */
+  /**
+   * Another folder alone proves nothing: the user may have changed it, or its name may be random.
+   */
   private static Kinship inPlace(Set<Sign> seen) {
     boolean hasSeveral = seen.contains(Sign.HAS_SEVERAL);
     if (hasSeveral && seen.contains(Sign.OTHER_INPUTS)) {

@@ -6,7 +6,7 @@ import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.local.RestoreProblem;
 import java.util.stream.Stream;
 
-/** What the tags mean with which a script's rank reports that it has not loaded a saved state. */
+/** Interprets the tags in a rank's report that its script has not loaded a saved state. */
 public final class LoadReport {
   private LoadReport() {}
 

@@ -36,7 +36,8 @@ public final class ResumeRule {
   /**
    * A snapshot or a checkpoint of Muster.
    *
-   * @param failures of this start of the run, oldest first; each has a {@link RestoreProblem}'s tag
+   * @param failures the failed loads in this start of the run, oldest first; each has a {@link
+   *     RestoreProblem}'s tag
    */
   public record State(long step, List<String> failures) {
     /** Returns a state that no rank has tried yet. */
@@ -59,8 +60,9 @@ public final class ResumeRule {
   /**
    * The checkpoint from which the script would resume by itself.
    *
-   * @param step 0 without one
-   * @param firstStep of the checkpoint with which the run began; 0 without one, or if unknown
+   * @param step 0 if the script has no checkpoint
+   * @param firstStep the step of the checkpoint with which the run began; 0 if there is none, or if
+   *     it is unknown
    * @param savedSteps the newest step of each series of files that the script had saved when the
    *     run last ended; empty if a set-back does not count
    */
@@ -103,7 +105,7 @@ public final class ResumeRule {
   private ResumeRule() {}
 
   /**
-   * The whole rule.
+   * Applies the rule.
    *
    * @param states the newest first, and among equals the nearest
    * @param storageProblem why the storage could not be listed; empty if it could

@@ -75,8 +75,8 @@ public final class ScriptResumes {
           case SAME, LIKELY_SAME, ANOTHER -> asked.misfit();
         };
     int bound = asked.boundWorldSize();
-    boolean isAskedFor = bound < job.spec().minWorkers() || bound > job.spec().workers();
-    boolean converts = isAskedFor && signs.contains(Sign.RESIZES_ON_REQUEST);
+    boolean isResizeRequested = bound < job.spec().minWorkers() || bound > job.spec().workers();
+    boolean converts = isResizeRequested && signs.contains(Sign.RESIZES_ON_REQUEST);
     if (misfit.isEmpty() && bound > 0 && bound != job.group().worldSize() && !converts) {
       if (!hasOwn) {
         return new ResumeChosen(asked.ticket(), Resume.SIZE, "", false);
@@ -92,9 +92,9 @@ public final class ScriptResumes {
   }
 
   /**
-   * Within a run, only a lost disk and no user can have set the script's checkpoints back. There
-   * the snapshot of a training in place is usually one step behind them, and has more of the state.
-   * It is further behind if later snapshots have had no room.
+   * Within a run, only a lost disk and no user can have set the script's checkpoints back. The
+   * snapshot of a training in place is then usually one step behind the script's checkpoint, and
+   * has more of the state. The snapshot is further behind if later snapshots have had no room.
    */
   static Own ownOf(ResumeAsked asked, Set<Sign> signs) {
     if (signs.containsAll(Set.of(Sign.HAS_TRAINED, Sign.IN_PLACE, Sign.IN_MEMORY))
@@ -112,8 +112,8 @@ public final class ScriptResumes {
   }
 
   /**
-   * Such a training needs no storage of Muster, so only a state that is known stops it. After a
-   * training that has ended, a plain loop may be the script's next one.
+   * A training without snapshots needs no storage of Muster, so only a known state stops it. After
+   * a training that has ended, a plain loop may be the script's next training.
    */
   private ResumeChosen withoutSnapshots(ResumeAsked asked) {
     var held = asked.holdings();
@@ -144,7 +144,7 @@ public final class ScriptResumes {
     };
   }
 
-  /** Gives every state another load, since the loads that have failed were those of other code. */
+  /** Gives every state another load, since the failed loads ran other code. */
   public void forget() {
     choice.forget();
   }

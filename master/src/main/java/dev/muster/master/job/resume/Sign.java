@@ -6,20 +6,20 @@ import java.util.EnumSet;
 import java.util.Locale;
 import java.util.Set;
 
-/** What a rank has found before its training. It sends the names in lower case. */
+/** A finding of a rank before its training. The rank sends the names in lower case. */
 enum Sign {
   OTHER_SCRIPT,
-  /** The class or the length of the training. */
+  /** The class or the length of the training differs. */
   OTHER_NAME,
   OTHER_FOLDER,
-  /** The variables of the loops around the training's call. */
+  /** The variables of the loops around the training's call differ. */
   OTHER_TURN,
   /** The same code starts the training in another line. */
   OTHER_CALL,
   OTHER_ARGUMENTS,
-  /** The data or the arguments that a training in place is given. */
+  /** The data or the arguments that a training in place is given differ. */
   OTHER_INPUTS,
-  /** Other releases, or unknown ones, have built the inputs of the state's training. */
+  /** Other releases, or unknown releases, have built the inputs of the state's training. */
   OTHER_LIBRARIES,
   /** An earlier process of the same rank's command has saved the state. */
   SAME_GENERATION,

@@ -26,8 +26,8 @@ import java.util.function.Predicate;
 public final class StateChoice {
   private final CheckpointLedger ledger;
   private final SortedMap<Point, List<String>> failures = new TreeMap<>(Comparator.reverseOrder());
-  private Choice loading; // by the newest group; null: no saved state
-  private List<Point> storedBefore = List.of(); // when the newest group was formed
+  private Choice loading; // the state that the newest group loads; null: no saved state
+  private List<Point> storedBefore = List.of(); // the checkpoints when the newest group formed
 
   /** Creates the choice for the groups of one job. */
   public StateChoice(CheckpointLedger ledger) {
@@ -50,7 +50,8 @@ public final class StateChoice {
   /**
    * A group is formed.
    *
-   * @param saved what it loads; null: no saved state, or its ranks will ask for one
+   * @param saved the state that the group loads; null: no saved state, or its ranks will ask for
+   *     one
    */
   public void formed(Choice saved) {
     loading = saved;
@@ -77,7 +78,7 @@ public final class StateChoice {
    * The state has not loaded. Returns whether the rule has given it up, so that {@link #decide}
    * says what follows. A snapshot that is merely gone is lost, as with its host.
    *
-   * @param node whose memory could not be read
+   * @param node the node whose memory could not be read
    */
   public boolean failed(Choice saved, NodeId node, String problem) {
     boolean wasRead = LoadReport.isOfScript(problem) || RestoreProblem.MISMATCH.isIn(problem);
@@ -92,7 +93,7 @@ public final class StateChoice {
         return false;
       }
     }
-    // A damaged snapshot says nothing about the other copies of its step, so it counts apart.
+    // A damaged snapshot says nothing about the other copies of its step, so it counts separately.
     var point =
         memory && !wasRead ? new Point(saved.point().step(), Generation.NONE) : saved.point();
     failures.computeIfAbsent(point, _ -> new ArrayList<>()).add(problem);
@@ -140,7 +141,8 @@ public final class StateChoice {
    * Returns what follows a load that has been given up.
    *
    * @param hasOlder whether a further state exists
-   * @param problem of that load, which tells whether the script has a checkpoint of its own
+   * @param problem the problem of that load, which tells whether the script has a checkpoint of its
+   *     own
    */
   public Decision afterFailure(boolean hasOlder, String problem) {
     var own = Own.at(RestoreProblem.HAS_OWN.isIn(problem) ? 1 : 0);

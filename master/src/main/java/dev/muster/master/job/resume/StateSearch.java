@@ -27,11 +27,11 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 
 /**
- * Names the saved state that the ranks of a script read, once all their nodes have reported what
- * they hold. Ranks that cannot read that state report again, and get the next one.
+ * Names the saved state that the ranks of a script read, once all their nodes have reported their
+ * saved states. Ranks that cannot read that state report again, and get the next state.
  *
  * <p>A node repeats its newest report to each master, with the answer if it has one. So a master
- * that has lost the answer gives all other nodes the same.
+ * that has lost the answer gives all other nodes the same answer.
  */
 public final class StateSearch {
   private final JobView job;
@@ -44,7 +44,7 @@ public final class StateSearch {
   private final SortedMap<NodeId, ToAgent.Fetch> prefetched = new TreeMap<>();
   private Generation generation = Generation.NONE;
   private int number; // of the newest question of that generation
-  private StateChosen answer; // to that question; null: some nodes have not reported
+  private StateChosen answer; // to the newest question; null: reports are missing
   private boolean isSharded = true;
   private String storageProblem = "";
 
@@ -99,16 +99,16 @@ public final class StateSearch {
 
   private void decide(Effects<JobEvent> fx) {
     isSharded = reports.firstEntry().getValue().sharded();
-    var given = reports.values().stream().filter(StatesHeld::isAnswered).findFirst();
-    if (given.isEmpty()) {
+    var answered = reports.values().stream().filter(StatesHeld::isAnswered).findFirst();
+    if (answered.isEmpty()) {
       learn();
       countFailures(fx);
     }
-    var chosen = given.isEmpty() ? choice.next(this::isEnough) : stateOf(given.get().previous());
+    var chosen = answered.isEmpty() ? choice.next(this::isEnough) : stateOf(answered.get().previous());
     choice.loads(chosen.orElse(null));
     fetches.clear();
     chosen.map(this::fetchesOf).ifPresent(fetches::putAll);
-    answer = given.map(StatesHeld::previous).orElseGet(() -> answerOf(chosen));
+    answer = answered.map(StatesHeld::previous).orElseGet(() -> answerOf(chosen));
     noteFetches(fetches, fx);
     reports.clear();
     prefetched.clear();

@@ -24,8 +24,8 @@ import java.util.Optional;
 import java.util.OptionalLong;
 
 /**
- * Brings checkpoints to storage: when all nodes have written their shards of a step, one of them
- * makes it a checkpoint. The last step is written without an order.
+ * Brings checkpoints to storage: when all nodes have written their shards of a step, one node
+ * commits the checkpoint. The last step is written without a command.
  */
 public final class CheckpointCommit implements Rounds.Port {
   private static final String UNSHARED =
@@ -38,11 +38,11 @@ public final class CheckpointCommit implements Rounds.Port {
   private final StorageMap storages;
   private final StatusLine status;
   private final Rounds rounds;
-  private String lastProblem = ""; // why the last step does not get there; empty: nothing is known
+  private String lastProblem = ""; // why the last step was not stored; empty: no known problem
   private final ScriptStates scriptStates = new ScriptStates();
-  private String problem = ""; // of the newest state that did not get there; empty: it did
+  private String problem = ""; // why the newest state was not stored; empty: it was stored
 
-  /** Whose last step waits for an earlier one that a former master has ordered. */
+  /** The generation whose last step waits for an earlier checkpoint of a former master. */
   private Generation postponed = Generation.NONE;
 
   /**
@@ -67,7 +67,7 @@ public final class CheckpointCommit implements Rounds.Port {
     this.rounds = new Rounds(job, saves, risk, this);
   }
 
-  /** When states go there. */
+  /** Returns the schedule of the checkpoint rounds. */
   public Rounds rounds() {
     return rounds;
   }
@@ -114,7 +114,7 @@ public final class CheckpointCommit implements Rounds.Port {
     nodes.forEach(node -> orders.send(node, order, fx));
   }
 
-  /** A checkpoint beside those that are due by time. */
+  /** Handles a request for a checkpoint in addition to the periodic checkpoints. */
   public void requested(JobEvent.CheckpointRequested request, Effects<JobEvent> fx) {
     var refusal = refusal();
     var step = refusal.isEmpty() ? saveSoon(fx) : OptionalLong.empty();
@@ -127,7 +127,7 @@ public final class CheckpointCommit implements Rounds.Port {
     fx.perform(new JobAction.Answer(request.request(), step.isPresent(), text));
   }
 
-  /** Storage has lost its checkpoints: the next one does not wait until it is due. */
+  /** Storage has lost its checkpoints: the next checkpoint does not wait until it is due. */
   public void deleted(Effects<JobEvent> fx) {
     ledger.storageEmptied();
     problem = "the checkpoints were deleted";
@@ -139,7 +139,10 @@ public final class CheckpointCommit implements Rounds.Port {
     }
   }
 
-  /** Returns the step that is on its way, after beginning a round unless one is about to end. */
+  /**
+   * Returns the step that is on its way, after beginning a checkpoint round unless one is about to
+   * end.
+   */
   private OptionalLong saveSoon(Effects<JobEvent> fx) {
     var underWay = rounds.underWaySoon(fx.nowNs());
     var step = underWay.isPresent() ? underWay : rounds.now(fx);
@@ -176,7 +179,7 @@ public final class CheckpointCommit implements Rounds.Port {
       failed(message.node(), message.problem());
     }
     boolean last = message.step() == job.spec().lastStep();
-    if (last && !lastAwaited()) { // a later group has made it again
+    if (last && !lastAwaited()) { // a later group has redone the step
       return;
     }
     if (last && !rounds.isOf(message.generation(), message.step())) {
@@ -204,7 +207,7 @@ public final class CheckpointCommit implements Rounds.Port {
   }
 
   /**
-   * What the node was told, or has told, may have been lost with its link.
+   * Commands to the node, and its reports, may have been lost with its link.
    *
    * @param finishing whether the group has made its last step
    */
@@ -219,8 +222,8 @@ public final class CheckpointCommit implements Rounds.Port {
   }
 
   /**
-   * Nodes bring the last step to storage by themselves, and say so. Where they may have said it
-   * while no master was there, they are asked.
+   * Nodes bring the last step to storage by themselves, and report that. They are asked again if a
+   * report may have been sent while no master led.
    */
   public void lastBegins(Effects<JobEvent> fx) {
     postponed = job.nodesReturn() ? job.group().generation() : Generation.NONE;
@@ -228,14 +231,14 @@ public final class CheckpointCommit implements Rounds.Port {
   }
 
   private void askForLast(Effects<JobEvent> fx) {
-    boolean own = job.grouped() && postponed.equals(job.group().generation());
-    if (own && rounds.underWay().isEmpty()) {
+    boolean isPostponed = job.grouped() && postponed.equals(job.group().generation());
+    if (isPostponed && rounds.underWay().isEmpty()) {
       postponed = Generation.NONE;
       order(job.group().nodes(), job.group().generation(), job.spec().lastStep(), fx);
     }
   }
 
-  /** A commit that is told late counts as well: the checkpoint is there. */
+  /** A commit that is reported late counts as well: the checkpoint is there. */
   public void committed(ToMaster.CheckpointCommitted message, Effects<JobEvent> fx) {
     boolean awaited = rounds.isOf(message.generation(), message.step());
     boolean ordered = awaited || ledger.isSalvaged(new Point(message.step(), message.generation()));
@@ -280,12 +283,12 @@ public final class CheckpointCommit implements Rounds.Port {
     failed(node, problem); // also if its snapshot is gone: no later step makes up for the last
   }
 
-  /** A node could not bring its part of a state to storage, or not even into its memory. */
+  /** A node could not bring its shards of a state to storage, or not even into its memory. */
   public void failed(NodeId node, String why) {
     problem = "node %s: %s".formatted(node, why);
   }
 
-  /** The user has mended something. */
+  /** Forgets the problems of a job that had ended and now resumes. */
   public void reopen() {
     lastProblem = "";
     problem = "";
@@ -296,7 +299,7 @@ public final class CheckpointCommit implements Rounds.Port {
     return persists() && job.spec().worker().managed() && newestStored() < job.committedStep();
   }
 
-  /** Whether only the memory of hosts has the newest of them. */
+  /** Whether only the memory of hosts has the newest of the unstored steps. */
   public boolean unstored() {
     return behind() && !ledger.unstored().isEmpty();
   }
@@ -306,14 +309,14 @@ public final class CheckpointCommit implements Rounds.Port {
     return ledger.unstored().stream().findFirst().map(Point::step);
   }
 
-  /** 0: storage has none. */
+  /** Returns the newest step on storage, or 0. */
   public long newestStored() {
     return ledger.newestStored().map(Point::step).orElse(0L);
   }
 
   /**
-   * Returns what the end of the job would lose, and why, to be appended to how far it came. Empty
-   * if nothing is lost, or no save was attempted.
+   * Returns what the end of the job would lose, and why, as a clause for the job's reason. Empty if
+   * nothing is lost, or no save was attempted.
    */
   public Optional<String> lost() {
     var unstored = ledger.unstored();
@@ -333,7 +336,7 @@ public final class CheckpointCommit implements Rounds.Port {
                         .formatted(unstored.getFirst().step())));
   }
 
-  /** Whether the newest state that should have got to storage did not. */
+  /** Whether the newest state that should have reached storage has failed to. */
   public boolean fails() {
     return !problem.isEmpty();
   }

@@ -17,11 +17,12 @@ import java.util.Optional;
 
 /**
  * Asks one node what is on storage, after the master was started again or a commit was not
- * answered: that checkpoint may be missing from the journal. No group begins before the answer, so
- * that none goes on from an older step than it could, unless it takes too long.
+ * answered: that checkpoint may be missing from the journal. Unless the answer takes too long, no
+ * group begins before it, so that no group resumes from an older step than necessary.
  *
  * <p>A master without a journal knows of no checkpoint at all. Unless a worker holds the whole
- * state, it insists on an answer: a group that began at step 0 would replace the run's checkpoints.
+ * state, the master insists on an answer: a group that began at step 0 would replace the run's
+ * checkpoints.
  */
 public final class Inventory {
   private static final long LIMIT_NS = 10_000_000_000L;
@@ -42,7 +43,7 @@ public final class Inventory {
   /**
    * Creates an inventory that has asked no node yet.
    *
-   * @param ledger told what the journal lacks
+   * @param ledger receives the checkpoints that the journal lacks
    */
   public Inventory(
       JobHistory job,
@@ -82,7 +83,7 @@ public final class Inventory {
   }
 
   /**
-   * Asks the next node if the answer is needed and the former has not given it.
+   * Asks the next node if the answer is needed and the former node has not given it.
    *
    * @return why the job has to end instead
    */
@@ -107,8 +108,8 @@ public final class Inventory {
   }
 
   /**
-   * Asks a node if a commit has not been answered, and its checkpoint would be newer than what the
-   * workers hold. Returns whether it has asked.
+   * Asks a node if a commit has not been answered, and its checkpoint would be newer than the
+   * workers' state. Returns whether a node was asked.
    */
   public boolean asksAboutCommit(NodeId node, Effects<JobEvent> fx) {
     if (job.hasStandIns() || !ledger.takeUnreportedAfter(job.sharded() ? 0 : fleet.newestStep())) {
@@ -120,7 +121,7 @@ public final class Inventory {
     return true;
   }
 
-  /** How long a group has to wait for the answer yet; 0: no longer. */
+  /** How long a group still has to wait for the answer; 0 if it need not. */
   public long leftNs(long nowNs) {
     return wanted && asked != null ? Math.max(0, limitNs - nowNs) : 0;
   }
@@ -138,15 +139,15 @@ public final class Inventory {
         steps.skip(new SkippedBatches(message.skipped()));
       }
     }
-    final long found = message.stored().stream().filter(this::added).count();
+    final long addedCount = message.stored().stream().filter(this::added).count();
     problem = message.problem();
     withoutJournal &= !problem.isEmpty() && ledger.stored().isEmpty();
     wanted = withoutJournal;
-    if (found > 0 || !problem.isEmpty()) {
+    if (addedCount > 0 || !problem.isEmpty()) {
       fx.note(
           "checkpoint.listed",
           "node %s found checkpoints on storage that are not in the journal: checkpoints=%d%s"
-              .formatted(message.node(), found, problem.isEmpty() ? "" : "; problem: " + problem));
+              .formatted(message.node(), addedCount, problem.isEmpty() ? "" : "; problem: " + problem));
     }
   }
 

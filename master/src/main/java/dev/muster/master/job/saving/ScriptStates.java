@@ -8,25 +8,25 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 
-/** What scripts save by themselves: only whether the newest state of each node got to storage. */
+/** Tracks whether the newest state that each node's script saved by itself has reached storage. */
 public final class ScriptStates {
   private final Map<NodeId, String> problems = new TreeMap<>();
   private long failedStep;
 
   /** Takes the report of one save. */
-  public void committed(ToMaster.CheckpointCommitted told, Effects<JobEvent> fx) {
-    if (told.problem().isEmpty()) {
-      problems.remove(told.node());
+  public void committed(ToMaster.CheckpointCommitted report, Effects<JobEvent> fx) {
+    if (report.problem().isEmpty()) {
+      problems.remove(report.node());
       return;
     }
     var problem =
         "step %d is not on storage: node %s: %s"
-            .formatted(told.step(), told.node(), told.problem());
-    if (told.step() == failedStep && problems.containsKey(told.node())) {
+            .formatted(report.step(), report.node(), report.problem());
+    if (report.step() == failedStep && problems.containsKey(report.node())) {
       return; // the first report names the cause
     }
-    failedStep = told.step();
-    if (problems.put(told.node(), problem) == null) { // said once until one gets there
+    failedStep = report.step();
+    if (problems.put(report.node(), problem) == null) { // logged once, until a save succeeds
       fx.note(
           "checkpoint.failed",
           problem + "; earlier steps are kept, and saving is retried with later steps");

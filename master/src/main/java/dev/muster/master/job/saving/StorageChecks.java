@@ -18,11 +18,11 @@ import java.util.stream.Stream;
 
 /**
  * Has every node prove, before it trains, that it can write to the same checkpoint storage as the
- * others, and keeps the {@link StorageMap} up to date.
+ * other nodes, and keeps the {@link StorageMap} up to date.
  *
  * <p>In a check, each node creates the same file unless it exists, and reports its content. A node
- * that joins takes part in the current check. If it then differs from the others, all are checked
- * again before that counts, because the file may have been deleted in between.
+ * that joins takes part in the current check. If its content then differs, all nodes are checked
+ * again before the difference counts, because the file may have been deleted in between.
  */
 public final class StorageChecks {
   /** A storage that hangs delays a group by this much at most. */
@@ -35,11 +35,11 @@ public final class StorageChecks {
   private final Fleet fleet;
   private final AgentCommands orders;
   private final StorageMap storages;
-  private final TreeSet<NodeId> known = new TreeSet<>(); // that take part in checks
+  private final TreeSet<NodeId> known = new TreeSet<>(); // the nodes that take part in checks
   private final TreeSet<NodeId> awaited = new TreeSet<>();
   private final Map<NodeId, StorageChecked> answers = new TreeMap<>();
   private long number;
-  private boolean repeated; // the current check, and no node has joined it since
+  private boolean repeated; // the current check is a repetition, which no node has joined
   private boolean unconcluded; // answers have come that the map lacks
   private long limitNs;
   private String reported = "";
@@ -56,7 +56,7 @@ public final class StorageChecks {
     return job.incarnation() + "-" + number;
   }
 
-  /** The nodes may be other hosts by now, and answers to the former master do not compare. */
+  /** The nodes may be other hosts by now, and answers to the former master cannot be compared. */
   public void masterReplaced() {
     answers.clear();
     unconcluded = false;
@@ -135,9 +135,9 @@ public final class StorageChecks {
   private void conclude(Effects<JobEvent> fx) {
     answers.keySet().removeIf(node -> !fleet.node(node).usable());
     var nodes = List.copyOf(answers.keySet());
-    var found = new StorageMap();
-    found.update(answers.values());
-    if (!found.isShared() && !repeated) {
+    var newMap = new StorageMap();
+    newMap.update(answers.values());
+    if (!newMap.isShared() && !repeated) {
       number++;
       repeated = true;
       nodes.forEach(node -> ask(node, fx));
@@ -155,7 +155,7 @@ public final class StorageChecks {
     return job.sharded() && !job.files().used();
   }
 
-  /** A group with a sharded state trains on without a node that could not write its shards. */
+  /** A group with a sharded state keeps training without a node that could not write its shards. */
   private boolean isLeftOut(NodeId node) {
     return needsOneStorage()
         && job.committedStep() > 0

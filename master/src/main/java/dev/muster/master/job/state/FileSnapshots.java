@@ -11,8 +11,9 @@ import java.util.stream.Collectors;
  *
  * @param used false for every other job
  * @param durable whether Muster times the snapshots and writes them to storage
- * @param worldSizes that can load the files, or continue the data of any job; empty: any
- * @param reason why no other size can; follows "because"
+ * @param worldSizes the world sizes that can load the files, or at which a job's data can continue;
+ *     empty: any
+ * @param reason why no other size works; follows "because"
  */
 public record FileSnapshots(
     boolean used, boolean durable, List<Integer> worldSizes, String reason) {

@@ -11,8 +11,8 @@ import dev.muster.protocol.message.ToMaster;
 import java.util.List;
 
 /**
- * The phase of a job and its group, for the parts that form groups and end them. Touched only
- * within one event.
+ * The phase of a job and its group, for the parts that form groups and end them. It is accessed
+ * only while an event is handled.
  */
 public final class JobState implements JobSize, JobHistory {
   private final Fleet fleet;
@@ -46,7 +46,7 @@ public final class JobState implements JobSize, JobHistory {
   /**
    * Creates the state of a job that begins to gather workers.
    *
-   * @param fleet knows who of it is in the group
+   * @param fleet knows which workers are in the group
    */
   public JobState(JobConfig config, Fleet fleet, StepProgress steps) {
     this.config = config;
@@ -70,7 +70,7 @@ public final class JobState implements JobSize, JobHistory {
     sizeOfNodes = size;
   }
 
-  /** The job goes on with another number of workers. */
+  /** The job continues with another number of workers. */
   public void resize(JobEvent.Resized size, Effects<JobEvent> fx) {
     fx.note(
         "job.resized",
@@ -88,7 +88,7 @@ public final class JobState implements JobSize, JobHistory {
   public void resized(JobEvent.Resized size) {
     config = config.with(size);
     sizeOfNodes = null;
-    files = files.fits(spec()) ? files : files.unrestricted(); // the next ranks may convert them
+    files = files.fits(spec()) ? files : files.unrestricted(); // the next ranks may convert files
   }
 
   @Override
@@ -101,7 +101,7 @@ public final class JobState implements JobSize, JobHistory {
     return firstMaster;
   }
 
-  /** Another master decides from now on; workers are waited for anew. */
+  /** Another master decides from now on; the wait for workers restarts. */
   public void masterStarted(long started, long nowNs) {
     firstMaster = incarnation == 0;
     incarnation = started;
@@ -114,8 +114,8 @@ public final class JobState implements JobSize, JobHistory {
   }
 
   /**
-   * The one way from a phase to the next. One that the table in {@code Job} lacks is a defect,
-   * which fails where assertions are on, as in tests; a job of users goes on.
+   * Changes the phase. A transition that the table in {@code Job} lacks is a defect, which fails
+   * where assertions are on, as in tests; a user's job continues.
    */
   public void enter(Phase next) {
     assert phase.leadsTo(next)
@@ -144,12 +144,12 @@ public final class JobState implements JobSize, JobHistory {
     return paused;
   }
 
-  /** From now on none does, or one may again. */
+  /** Pauses the job, so that no group trains, or ends the pause. */
   public void pause(boolean on) {
     paused = on;
   }
 
-  /** From now on counts how long workers are waited for. */
+  /** Restarts the clock of the wait for workers. */
   public void gathersSince(long nowNs) {
     gatheringSinceNs = nowNs;
   }
@@ -174,7 +174,7 @@ public final class JobState implements JobSize, JobHistory {
     return group;
   }
 
-  /** The next group, whether or not it comes to train. */
+  /** Sets the next group, whether or not it comes to train. */
   public void regroup(Group next) {
     highest = next.generation();
     group = next;
@@ -217,12 +217,14 @@ public final class JobState implements JobSize, JobHistory {
     return !used.next().isBefore(highest);
   }
 
-  /** What is decided goes on only once the journal holds that this generation is formed. */
+  /**
+   * Holds the job's decisions back until the journal has recorded that this generation is formed.
+   */
   public void awaitDurable(Generation generation) {
     awaited = generation;
   }
 
-  /** The generation whose decision must be durable before it goes on, once; null if none. */
+  /** Returns, once, the generation that the journal must record first; null if there is none. */
   public Generation takeAwaitedGeneration() {
     var taken = awaited;
     awaited = null;
@@ -254,7 +256,9 @@ public final class JobState implements JobSize, JobHistory {
     files = files.after(report);
   }
 
-  /** The ranks recover in place, as those of a script that was changed before it had saved. */
+  /**
+   * The ranks recover in place, like the ranks of a script that was changed before it had saved.
+   */
   public void savesNoFiles() {
     files = files.used() ? FileSnapshots.NONE : files;
   }
@@ -273,13 +277,15 @@ public final class JobState implements JobSize, JobHistory {
     return sharded || files.used();
   }
 
-  /** As a worker tells; all of a job do it alike. */
+  /** Records whether the state is sharded, which all workers of a job report alike. */
   public void sharded(boolean parts) {
     sharded = parts;
     stateManaged = true;
   }
 
-  /** Returns whether a worker has said what kind of state it has, which only Muster's loops do. */
+  /**
+   * Returns whether a worker has reported what kind of state it has, which only Muster's loops do.
+   */
   public boolean stateManaged() {
     return stateManaged && !files.used();
   }

@@ -8,11 +8,11 @@ import java.util.Comparator;
 import java.util.Optional;
 
 /**
- * Where a job stands, for those of its parts that only read it. What else a part needs, and all
- * that it may change, its constructor names.
+ * A read-only view of a job's state. A part's constructor names whatever else the part reads or
+ * changes.
  */
 public interface JobView {
-  /** As the job was started; another size after {@link JobEvent.Resized}. */
+  /** Returns the job's configuration, with another size after {@link JobEvent.Resized}. */
   JobConfig config();
 
   /** What the user asked for. */
@@ -23,19 +23,19 @@ public interface JobView {
   /** Returns the incarnation of the master that decides now; it grows with every master start. */
   long incarnation();
 
-  /** Which part of its life it is in. */
+  /** Returns the job's phase. */
   Phase phase();
 
   /** Since when workers are waited for. */
   long gatheringSinceNs();
 
-  /** The newest one, also after its end; {@link Group#NONE} before the first. */
+  /** The newest group, also after its end; {@link Group#NONE} before the first. */
   Group group();
 
-  /** Highest generation ever formed or seen; the next one is above it. */
+  /** Highest generation ever formed or seen; the next generation is higher. */
   Generation highest();
 
-  /** The step that the group went on from. */
+  /** The step that the group resumed from. */
   long startStep();
 
   /** Newest step that is known to be committed. */
@@ -46,14 +46,14 @@ public interface JobView {
 
   /**
    * Returns the number of spare workers that the job wants now. A restart of all ranks gains
-   * nothing from a few, and the agents keep a spare for each rank instead. Without replacements,
-   * only spares can fill a gap.
+   * nothing from a few spares, and the agents keep a spare for each rank instead. Without
+   * replacements, only spares can fill a gap.
    */
   default int spares() {
     return restartsAsWhole() && spec().replace() ? 0 : spec().spares();
   }
 
-  /** Returns what such a script keeps in snapshots. */
+  /** Returns which files a script that is restarted as a whole keeps in snapshots. */
   FileSnapshots files();
 
   /** Returns whether the ranks can stop for a while without losing steps. */
@@ -64,10 +64,10 @@ public interface JobView {
   /** Returns whether an operator wants that no group trains. */
   boolean paused();
 
-  /** Each worker holds a part of the state. */
+  /** Whether each worker holds only a shard of the state. */
   boolean sharded();
 
-  /** Whether what the members hold makes up a sharded state, given that it is of one step. */
+  /** Whether the members' shards make up the whole state, provided that they are of one step. */
   boolean holdsWhole();
 
   /** Another master took over, and has formed no group yet. */
@@ -101,7 +101,7 @@ public interface JobView {
     return phase() == Phase.SAVING;
   }
 
-  /** Whether it is {@link #saving} only because nodes leave. */
+  /** Whether the job is {@link #saving} only because nodes leave. */
   boolean continuesAfterSave();
 
   /** Whether a group exists that could commit. */
@@ -109,18 +109,20 @@ public interface JobView {
     return phase() == Phase.JOINING || phase() == Phase.TRAINING;
   }
 
-  /** Whether this is the newest group's. */
+  /** Whether this is the newest group's generation. */
   default boolean isNewest(Generation generation) {
     return generation.equals(group().generation());
   }
 
-  /** Whether it has ended; whose members may not know. */
+  /** Whether this generation's group has ended, which its members may not know yet. */
   default boolean ended(Generation generation) {
     return generation.isBefore(group().generation())
         || isNewest(generation) && phase() == Phase.GATHERING;
   }
 
-  /** The group that has ended for all others, while workers of this node may still train in it. */
+  /**
+   * The group that has ended for all other nodes, while workers of this node may still train in it.
+   */
   default Optional<Generation> unaware(ToMaster.Register register) {
     return register.workers().stream()
         .map(ToMaster.WorkerReport::generation)

@@ -3,7 +3,7 @@ package dev.muster.master.job.state;
 import java.util.EnumSet;
 import java.util.Set;
 
-/** Where a job is; the table of {@code Job} says what leads from one to the next. */
+/** The phase of a job. The table in {@code Job} lists the transitions. */
 public enum Phase {
   GATHERING,
   ORDERED,
@@ -14,7 +14,7 @@ public enum Phase {
   ENDING,
   OVER;
 
-  /** Whether the table has this way. */
+  /** Whether the table has this transition. */
   boolean leadsTo(Phase next) {
     return after().contains(next);
   }

@@ -12,7 +12,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.BooleanSupplier;
 
-/** Makes of all that a job knows what operators read of it while it runs. */
+/** Builds the progress report that operators read while a job runs. */
 public final class ProgressPublisher {
   private final JobView job;
   private final Fleet fleet;
@@ -49,12 +49,12 @@ public final class ProgressPublisher {
     this.canSave = canSave;
   }
 
-  /** The job goes on. */
+  /** Publishes the progress of a running job. */
   public void publish(Effects<JobEvent> fx) {
     publish(runState(), fx);
   }
 
-  /** It has ended like this. */
+  /** Publishes the progress with this run state, such as the job's outcome. */
   public void publish(RunState outcome, Effects<JobEvent> fx) {
     if (job.committedStep() != publishedStep) {
       publishedStep = job.committedStep();
@@ -64,11 +64,11 @@ public final class ProgressPublisher {
     fx.perform(new JobAction.Publish(outcome, () -> progress(outcome)));
   }
 
-  /** A longer interval has no multiple yet, but the snapshots of the shorter one stay. */
+  /** A longer interval has no multiple yet, but the snapshots of the shorter interval stay. */
   private void followSnapshots() {
     long step = job.committedStep();
     long due = saves.every() > 0 ? step / saves.common() * saves.common() : 0;
-    due = job.paused() && job.phase() == Phase.GATHERING ? step : due; // the halt has taken one
+    due = job.paused() && job.phase() == Phase.GATHERING ? step : due; // a halt saves that step
     snapshotStep = Math.max(due, snapshotStep <= step ? snapshotStep : 0);
   }
 

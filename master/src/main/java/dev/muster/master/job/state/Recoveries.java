@@ -23,7 +23,7 @@ import java.util.stream.Stream;
 public final class Recoveries {
   private static final long RESTART_NS = 30_000_000_000L; // until a recovery has been measured
   private static final long RESTART_NS_MAX = 3_600_000_000_000L;
-  private static final double REGROUP_MS = 1000; // likewise
+  private static final double REGROUP_MS = 1000; // until a recovery has been measured
 
   private static final Set<Recovery.Kind> WARM =
       EnumSet.of(Recovery.Kind.SPARE, Recovery.Kind.SHRINK, Recovery.Kind.REBUILD);
@@ -31,16 +31,16 @@ public final class Recoveries {
   private final Evidence evidence;
   private final List<Recovery> done = new ArrayList<>();
   private final List<Result.Drained> drains = new ArrayList<>();
-  private RecoveryClock clock; // null: none is under way
-  private boolean wished; // by an operator; of one that recovers from nothing
-  private boolean draining; // the wish is that of nodes that leave
+  private RecoveryClock clock; // null: no recovery is under way
+  private boolean wished; // an operator, not a failure, has ended the group
+  private boolean draining; // the group has ended because nodes leave
 
-  /** None was needed yet. */
+  /** Creates the record of a job without any recovery. */
   public Recoveries(Evidence evidence) {
     this.evidence = evidence;
   }
 
-  /** In the order in which they ended; last a restart of the script that no step has followed. */
+  /** Returns the recoveries as they ended, and last any restart that no step has followed. */
   public List<Recovery> done() {
     return Stream.concat(done.stream(), restartWithoutStep().stream()).toList();
   }
@@ -51,18 +51,18 @@ public final class Recoveries {
         .map(open -> open.reportRestart(evidence.behind(open.revoked)));
   }
 
-  /** How many have ended. */
+  /** Returns how many recoveries have ended. */
   public int count() {
     return done.size();
   }
 
-  /** From a failure until training goes on: the mean of what was measured. */
+  /** Returns the mean measured time from a failure until training continues. */
   public long restartNs() {
     double ms = done.stream().mapToDouble(Recovery::totalMs).average().orElse(-1);
     return ms < 0 ? RESTART_NS : Math.clamp((long) (ms * 1e6), 0, RESTART_NS_MAX);
   }
 
-  /** What it costs to go from one group of running processes to the next: the mean, likewise. */
+  /** Returns the mean measured time to change from one group of running processes to the next. */
   public long regroupNs() {
     return (long)
         (1e6
@@ -73,7 +73,7 @@ public final class Recoveries {
                 .orElse(REGROUP_MS));
   }
 
-  /** Also while a group ends to take in more workers. */
+  /** Returns whether a recovery is under way, or a change of the group without a failure. */
   public boolean underWay() {
     return clock != null;
   }
@@ -83,24 +83,24 @@ public final class Recoveries {
     return clock != null && !clock.grows;
   }
 
-  /** Why the group ends or has ended; only while one is under way. */
+  /** Why the group ends or has ended; valid only while a recovery is under way. */
   public String cause() {
     return clock.cause().text();
   }
 
-  /** When the failure was heard of; only while one is under way. */
+  /** When the failure was reported; valid only while a recovery is under way. */
   public long heardNs() {
     return clock.heardNs();
   }
 
-  /** A group has to end. While another recovery is under way this belongs to it. */
+  /** A group has to end. If a recovery is under way, this end becomes a part of it. */
   public void begin(GroupEndCause cause, Generation revoked, long nowNs) {
     if (clock == null || clock.grows) {
       clock = new RecoveryClock(cause, revoked, nowNs);
     }
   }
 
-  /** Something fails while a group ends already. */
+  /** Another failure occurs while a group ends. */
   public void another(GroupEndCause cause, Generation revoked, long nowNs) {
     if (clock.grows) {
       clock = new RecoveryClock(cause, revoked, nowNs);
@@ -109,7 +109,7 @@ public final class Recoveries {
     }
   }
 
-  /** A worker of the group that is over had failed: maybe that is why it ended. */
+  /** A worker of the group that is over had failed: that may be why the group ended. */
   public void explained(GroupEndCause cause, long nowNs) {
     if (clock != null) {
       clock.explained(cause, nowNs);
@@ -124,13 +124,13 @@ public final class Recoveries {
     draining = false;
   }
 
-  /** A group ends since an operator wants another one: nothing failed. */
+  /** A group ends since an operator wants another group: nothing failed. */
   public void wish(GroupEndCause cause, Generation revoked, long nowNs) {
     grow(cause, revoked, nowNs);
     wished = true;
   }
 
-  /** A group ends because nodes leave. A recovery that is under way remains one. */
+  /** A group ends because nodes leave. A recovery that is under way remains a recovery. */
   public void drain(GroupEndCause cause, Generation revoked, long nowNs) {
     if (clock == null || clock.grows) {
       wish(cause, revoked, nowNs);
@@ -153,7 +153,7 @@ public final class Recoveries {
     clock.decided(nowNs);
   }
 
-  /** Told after every event, by a clock that ran on; only a figure for people, no decision. */
+  /** Records how long an event took by the real clock. The figure is only shown to the user. */
   public void eventTook(long ns) {
     if (clock != null) {
       clock.eventTook(ns);
@@ -174,7 +174,7 @@ public final class Recoveries {
     clock.formed(kind, reached, stepsLost, isExact);
   }
 
-  /** All nodes of the next group have. */
+  /** All nodes of the next group have reached this milestone. */
   public void reached(Milestone milestone, long nowNs) {
     if (clock != null) {
       clock.reached(milestone, nowNs);
@@ -182,9 +182,9 @@ public final class Recoveries {
   }
 
   /**
-   * The group has begun: tells how long it took, if it came out of a recovery.
+   * The group has begun. Logs the duration of the recovery, if one was under way.
    *
-   * @param asWhole it runs the script from its first line, and has made no step yet
+   * @param asWhole whether the group runs the script from its first line, and has made no step yet
    */
   public void end(Group group, boolean asWhole, Effects<JobEvent> fx) {
     if (clock == null) {
@@ -230,7 +230,7 @@ public final class Recoveries {
     var text = "restarted the script after %d ms; ".formatted(Math.round(recovery.totalMs()));
     if (restart.reachedBefore() > 0 && !restart.grows) {
       clock = restart;
-      // Ranks that outlive the failed one may make further steps, which only they can count.
+      // Ranks that outlive the failed rank may make further steps, which only they can count.
       text += "it had reached step %d when it last reported".formatted(restart.reachedBefore());
       fx.note(new Observation("recovery.restarted", text, fields(recovery, restart)));
     } else {

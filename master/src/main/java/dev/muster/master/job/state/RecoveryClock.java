@@ -5,9 +5,9 @@ import dev.muster.protocol.message.ToMaster.Milestone;
 import dev.muster.protocol.run.Recovery;
 
 /**
- * Stamps of one recovery by the master's clock, ns. Phases follow each other without gaps, so they
- * sum to the total. A group that ends to take in more workers goes the same way, but recovers from
- * nothing.
+ * Timestamps of one recovery by the master's clock, in ns. Phases follow each other without gaps,
+ * so they sum to the total. A group that ends to take in more workers passes the same phases
+ * without a failure.
  */
 public final class RecoveryClock {
   public final Generation revoked;
@@ -28,7 +28,7 @@ public final class RecoveryClock {
   private long reachedBefore;
   private boolean isCounted = true; // no rank can have got beyond reachedBefore unseen
   private int incidents = 1;
-  private Generation restarted; // runs the script again, and has made no step; null: none does
+  private Generation restarted; // a restarted group that has made no step; null: none
 
   /** Starts the clock when the master hears of a failure. */
   public RecoveryClock(GroupEndCause cause, Generation revoked, long nowNs) {
@@ -39,7 +39,8 @@ public final class RecoveryClock {
     this.cause = cause;
     this.grows = grows;
     this.revoked = revoked;
-    // A new master dates its last contact with a node ahead, to give the node time to find it.
+    // A new master dates its last contact with a node ahead, so that the node has time to
+    // reconnect.
     this.detectNs = Math.max(0, cause.detectNs());
     this.heardNs = nowNs;
     this.decidedNs = nowNs;
@@ -67,14 +68,14 @@ public final class RecoveryClock {
     restarted = null;
   }
 
-  /** The event that decided it has been handled. */
+  /** The event that decided the group's end has been handled. */
   void eventTook(long ns) {
     if (decisionTookNs == NOT_MEASURED) {
       decisionTookNs = ns;
     }
   }
 
-  /** Another failure. */
+  /** Records another failure during this recovery. */
   public void another(GroupEndCause failure, long nowNs) {
     if (!explained(failure, nowNs)) {
       incidents++;
@@ -96,7 +97,7 @@ public final class RecoveryClock {
     revokedNs = nowNs;
   }
 
-  /** The next group is formed, this many steps behind the one that training had reached. */
+  /** The next group is formed, this many steps behind the step that training had reached. */
   public void formed(Recovery.Kind kind, long reached, long stepsLost, boolean isExact) {
     // A rollback, or a replacement, stands even if the group that made it ends before its step.
     if (!lostSteps() && kind != Recovery.Kind.REBUILD) {
@@ -141,8 +142,8 @@ public final class RecoveryClock {
   /**
    * Reports a recovery whose first step is done.
    *
-   * @param generation the group that came out of it
-   * @param evidence put behind the cause
+   * @param generation the group that the recovery has formed
+   * @param evidence is appended to the cause
    */
   public Recovery report(Generation generation, String evidence) {
     return report(generation, evidence, ms(steppedNs - restoredNs), stepsLost);

@@ -18,8 +18,8 @@ import dev.muster.protocol.message.ToMaster;
 import java.util.stream.LongStream;
 
 /**
- * Every how many steps the members save: as configured, or chosen whenever all nodes of the group
- * have told what it took from them. All it looks at comes from events of the journal.
+ * Sets the number of steps between two snapshots: as configured, or chosen whenever all nodes of
+ * the group have reported the cost of a save. All inputs are journaled events.
  */
 public final class SavePacing {
   private final JobView job;
@@ -27,8 +27,8 @@ public final class SavePacing {
   private final FailureRisk risk;
   private final HeldShards parts;
   private int every;
-  private int longest; // of this generation
-  private int ordered; // since the group was formed, which began with another number; 0: none
+  private int longest; // the longest interval of this generation
+  private int ordered; // the interval last ordered since the group was formed; 0: none
   private RollCall told; // nodes that reported since the last choice; null: none has
   private long blockedNs;
   private long stepNs;
@@ -59,7 +59,7 @@ public final class SavePacing {
     return longest;
   }
 
-  /** Another group. */
+  /** A new group is formed. */
   public void formed() {
     longest = every;
     ordered = 0;
@@ -69,8 +69,8 @@ public final class SavePacing {
   /**
    * Continues with a group whose members were told an interval by earlier masters.
    *
-   * @param last what they were told last, which may have been a single step to save
-   * @param first what the group began with
+   * @param last the last interval that the members got, which may have been a single step to save
+   * @param first the interval with which the group began
    */
   public void adopt(int last, int first) {
     if (chosen()) {
@@ -80,7 +80,7 @@ public final class SavePacing {
     ordered = every;
   }
 
-  /** What the node was told may have been lost with its link. */
+  /** Repeats the interval, which may have been lost with the node's link. */
   public void nodeBack(NodeId node, Effects<JobEvent> fx) {
     if (ordered > 0) {
       orders.send(node, new ToAgent.SaveEvery(job.group().generation(), ordered), fx);
@@ -93,7 +93,7 @@ public final class SavePacing {
     stepNs = 0;
   }
 
-  /** Records what a save cost one node, and chooses the interval once all have reported. */
+  /** Records what a save cost one node, and chooses the interval once all nodes have reported. */
   public void told(ToMaster.SaveCost cost, Effects<JobEvent> fx) {
     boolean current = cost.generation().equals(job.group().generation());
     if (!chosen() || !current || job.phase() != Phase.TRAINING) {
@@ -115,7 +115,7 @@ public final class SavePacing {
 
   /** The members save this step, too; {@link #orderInterval} follows. */
   public void alsoAt(long step, Effects<JobEvent> fx) {
-    order(Math.toIntExact(step), fx); // its only multiple before they hear of another
+    order(Math.toIntExact(step), fx); // as an interval, which is replaced before its next multiple
   }
 
   /** Tells the members the regular interval. */
@@ -156,7 +156,7 @@ public final class SavePacing {
     return hasBudget() && step > chosenAtStep && step % every != 0;
   }
 
-  /** Returns whether some rank holds a part of the state that no other has. */
+  /** Returns whether some rank holds a part of the state that no other rank has. */
   boolean lacksReplicas() {
     return job.sharded() && !parts.replicated();
   }
@@ -195,7 +195,7 @@ public final class SavePacing {
     final var choice = decide(cost, rate);
     snapshotNs = blockedNs;
     if (hasBudget()) {
-      longest = every; // all nodes have saved since it was ordered
+      longest = every; // all nodes have saved since this interval was ordered
     }
     forget();
     if (choice.steps() != every) {

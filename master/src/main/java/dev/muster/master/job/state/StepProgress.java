@@ -6,29 +6,29 @@ import dev.muster.protocol.SkippedBatches;
 import java.util.OptionalLong;
 
 /**
- * How far a job has come, and which step a member that has fallen silent may hold: a later one than
- * the master knows of, since the master is not told of every step.
+ * Tracks a job's committed step, and which step a silent member may hold. That step may be later
+ * than the master knows, since the master is not told of every step.
  */
 public final class StepProgress {
   private final LostHolders lostHolders;
   private long start;
   private long committed;
-  private SkippedBatches skipped = SkippedBatches.NONE; // since training went back
-  private boolean lastTold; // by a member of the group that has ended
+  private SkippedBatches skipped = SkippedBatches.NONE; // since a rollback
+  private boolean lastTold; // a member has reported the ended group's last step
   private boolean someStopped; // a member of the newest group has left it
   private boolean witnessed;
-  private long told; // newest that agents knew of when they registered
-  private boolean someRestored; // a node has told that its members hold the state of the group
+  private long told; // the newest step that agents reported when they registered
+  private boolean someRestored; // a node has reported that its members hold the group's state
   private boolean asWhole;
   private boolean anySeen;
-  private long usualStepNs; // 0: no node of the newest group has told it
+  private long usualStepNs; // 0: no node of the newest group has reported a step time
 
-  /** None is made yet. */
+  /** Creates the progress of a job that has made no step. */
   public StepProgress(LostHolders lostHolders) {
     this.lostHolders = lostHolders;
   }
 
-  /** The step that the newest group went on from. */
+  /** The step that the newest group resumed from. */
   public long start() {
     return start;
   }
@@ -38,17 +38,17 @@ public final class StepProgress {
     return skipped;
   }
 
-  /** Instead of those before. */
+  /** Replaces the batches that training skips. */
   public void skip(SkippedBatches batches) {
     skipped = batches;
   }
 
-  /** Newest one that is known to be committed. */
+  /** Returns the newest step that is known to be committed. */
   public long committed() {
     return committed;
   }
 
-  /** A group is formed that goes on from this step; later ones are made again. */
+  /** A group is formed that resumes from this step; later steps are redone. */
   public void goOnFrom(long step) {
     start = step;
     committed = step;
@@ -62,10 +62,10 @@ public final class StepProgress {
   }
 
   /**
-   * A member has left its group, so the others cannot get far beyond the last step that it
+   * A member has left its group, so the other members cannot get far beyond the last step that it
    * reported.
    *
-   * @param step that it holds; -1: none, as after an update that was not committed
+   * @param step the step that the member holds; -1: none, as after an update that was not committed
    */
   public void stoppedAt(long step) {
     reached(step);
@@ -78,7 +78,7 @@ public final class StepProgress {
     witnessed |= step > 0;
   }
 
-  /** Returns whether the steps that the next group makes again can be counted. */
+  /** Returns whether the steps that the next group redoes can be counted. */
   public boolean isEndWitnessed() {
     return someStopped || witnessed;
   }
@@ -89,8 +89,9 @@ public final class StepProgress {
   }
 
   /**
-   * A script that keeps its state to itself reports this step. It counts from 1 again in its next
-   * training, which a node whose heartbeat lags behind the others' does not look like.
+   * A script that keeps its state to itself reports this step. A step below half of the committed
+   * step shows that the script counts from 1 again in its next training; a late heartbeat does not
+   * lag so far.
    */
   public void reportedByScript(long step) {
     if (step > 0 && step < committed / 2) {
@@ -103,7 +104,7 @@ public final class StepProgress {
     return asWhole;
   }
 
-  /** Notes what a group has shown when it began. */
+  /** Records whether the script is restarted as a whole, which a group shows when it begins. */
   public void asWhole(boolean restarted) {
     asWhole = restarted;
   }
@@ -113,17 +114,17 @@ public final class StepProgress {
     return asWhole && !anySeen;
   }
 
-  /** An agent that registers knows of this one. */
+  /** An agent that registers knows of this step. */
   public void told(long step) {
     told = Math.max(told, step);
   }
 
-  /** Newest one that an agent of the newest group knew of when it registered. */
+  /** Returns the newest step that an agent of the newest group knew of when it registered. */
   public long told() {
     return told;
   }
 
-  /** As the journal says, which knows of no later one. */
+  /** Sets the committed step from the journal, which knows of no later step. */
   public void replayed(long step) {
     committed = step;
     anySeen |= step > 0;
@@ -143,19 +144,19 @@ public final class StepProgress {
     usualStepNs = Math.max(usualStepNs, stepNs);
   }
 
-  /** Returns the longest step time that a node of the newest group has told. */
+  /** Returns the longest step time that a node of the newest group has reported. */
   public OptionalLong usualStepNs() {
     return usualStepNs == 0 ? OptionalLong.empty() : OptionalLong.of(usualStepNs);
   }
 
-  /** A node of the group that is being formed tells; of the others it is not known. */
+  /** A node of the forming group has restored the state; other nodes may not have. */
   public void someRestored() {
     someRestored = true;
   }
 
   /**
-   * A member of the group that has ended tells which step it holds, and knows that no other can
-   * hold a later one. One that is in doubt tells nothing of others: see {@link #stoppedAt}.
+   * A member of the ended group reports its step, and knows that no other member can hold a later
+   * step. A member that is in doubt says nothing about the other members: see {@link #stoppedAt}.
    */
   public void last(long step) {
     stoppedAt(step);
@@ -165,12 +166,12 @@ public final class StepProgress {
     }
   }
 
-  /** A worker is not heard of any more, and may live on with what it holds. */
+  /** A worker has fallen silent, and may still be alive and hold its state. */
   public void lost(Worker worker, Phase phase) {
     lostHolders.add(worker.id, worker.member() ? mostHeld(worker, phase) : worker.appliedStep());
   }
 
-  /** Newest step that a member may hold which is not heard of any more; -1: none. */
+  /** Returns the newest step that a silent member may hold; -1: none. */
   public long mostHeld(Worker member, Phase phase) {
     boolean newcomer = member.appliedStep() < 0 && phase == Phase.JOINING;
     if (newcomer && !someRestored || phase == Phase.ORDERED) {

@@ -9,7 +9,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.TreeMap;
 
-/** What workers tell of their training for people alone: nothing is decided by it. */
+/** The figures that workers report about their training. They are only shown to the user. */
 public final class TrainingFigures {
   private final Map<NodeId, Double> rates = new HashMap<>(); // only their maximum is read
   private final Map<NodeId, TrainingTime> times = new TreeMap<>(); // in timedGeneration
@@ -34,17 +34,17 @@ public final class TrainingFigures {
     rates.put(digest.node(), digest.unitsPerSecond());
   }
 
-  /** Returns how long ago a heartbeat first told this step; 0 if none has. */
+  /** Returns how long ago a heartbeat first reported this step; 0 if no heartbeat has. */
   long heardAgoNs(long step, long nowNs) {
     return step > 0 && step == heardStep ? nowNs - heardNs : 0;
   }
 
-  /** What their rate counts, as they name it. */
+  /** Records the unit of the workers' rate, such as tokens. */
   public void counts(String name) {
     unit = name;
   }
 
-  /** As a script says. */
+  /** Records the number of steps that a script plans. */
   public void planned(long steps) {
     plannedSteps = steps;
   }
@@ -96,7 +96,7 @@ public final class TrainingFigures {
     return rates.values().stream().mapToDouble(r -> r).max().orElse(Double.NaN);
   }
 
-  /** 0: no script has said it. */
+  /** Returns the planned number of steps; 0 if no script has reported it. */
   long plannedSteps() {
     return plannedSteps;
   }

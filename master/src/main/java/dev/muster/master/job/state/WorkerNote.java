@@ -7,15 +7,17 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;
 
-/** Makes events that tell of one worker: who, where and at which step, beside their sentence. */
+/**
+ * Makes events about one worker, with its name, node and step as fields in addition to the text.
+ */
 public final class WorkerNote {
   private WorkerNote() {}
 
   /**
    * An event with the worker, its node, process, rank and step as fields.
    *
-   * @param group in which it may have a rank
-   * @param step last one it applied, -1 when unknown
+   * @param group the group in which the worker may have a rank
+   * @param step the last step that the worker applied; -1 if unknown
    */
   public static Observation of(String topic, String text, Group group, Worker worker, long step) {
     return new Observation(
@@ -37,7 +39,7 @@ public final class WorkerNote {
   /** Returns the event with the file and line of the worker's error, if these are known. */
   public static Observation withPlace(Observation note, Optional<String> place) {
     var fields = new LinkedHashMap<>(note.fields());
-    place.ifPresent(known -> fields.put("place", known));
+    place.ifPresent(fileAndLine -> fields.put("place", fileAndLine));
     return new Observation(note.topic(), note.text(), fields);
   }
 }

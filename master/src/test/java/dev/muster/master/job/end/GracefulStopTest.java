@@ -55,7 +55,7 @@ class GracefulStopTest {
     job.says(node, new ToMaster.Halted(node, ONE, begun, applied, begun, false));
   }
 
-  /** It has saved what its member held. */
+  /** The node has saved its member's state. */
   private void saved(NodeId node, WorkerId worker, long step, int shard) {
     var survivors = List.of(new Survivor(worker, step));
     var snapshots = List.of(new Snapshot(ONE, 100, shard, 2), new Snapshot(ONE, step, shard, 2));

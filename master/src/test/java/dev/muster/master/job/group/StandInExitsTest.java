@@ -18,7 +18,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Which of several failed ranks of a plain command is the cause. Exits are told in this order. */
+/**
+ * Which of several failed ranks of an unmanaged command is the cause. Each test reports the exits
+ * in the order in which it lists them.
+ */
 class StandInExitsTest {
   private static final NodeId NODE = new NodeId("a");
   private static final String PEER_LOST =
@@ -260,7 +263,7 @@ class StandInExitsTest {
     elastic.passes(5 * DrivenJob.SECOND);
     assertThat(elastic.launched()).hasSize(3);
     elastic.fallsSilent(lost);
-    elastic.passes(5 * DrivenJob.SECOND + DrivenJob.SECOND / 2); // given up
+    elastic.passes(5 * DrivenJob.SECOND + DrivenJob.SECOND / 2); // declared dead
     for (var rank : List.copyOf(elastic.launched()).subList(0, 2)) {
       elastic.says(
           rank.node(),
