@@ -31,9 +31,9 @@ public final class GpuCatalog {
   private GpuCatalog() {}
 
   /**
-   * Reads a count and a kind, such as {@code 64xH100}, {@code H100:8} or, for one, {@code T4}.
+   * Reads a count and a kind, such as {@code 64xH100}, {@code H100:8} or, for one GPU, {@code T4}.
    *
-   * @throws IllegalArgumentException it cannot be read, or the kind is unknown
+   * @throws IllegalArgumentException the text cannot be read, or the kind is unknown
    */
   static SpecCatalog.Gpus gpus(String typed) {
     var text = typed.strip();
@@ -121,11 +121,11 @@ public final class GpuCatalog {
         return false;
       }
     }
-    var rest = form.replaceFirst("");
-    var size = SIZE.matcher(rest);
+    var sizeText = form.replaceFirst("");
+    var size = SIZE.matcher(sizeText);
     int sold = row.getInt(row.hasPath("sold") ? "sold" : "memory");
-    boolean plural = rest.equals("s") && name.endsWith("00") && !name.startsWith("V");
-    return rest.isEmpty() || plural || size.matches() && size.group(1).equals("" + sold);
+    boolean plural = sizeText.equals("s") && name.endsWith("00") && !name.startsWith("V");
+    return sizeText.isEmpty() || plural || size.matches() && size.group(1).equals("" + sold);
   }
 
   private static String plain(String kind) {
@@ -136,7 +136,9 @@ public final class GpuCatalog {
     return plain(name.split("-")[0]);
   }
 
-  /** Suggests only what is close: the variants of the same family, or one slip of a finger. */
+  /**
+   * Suggests only close names: the variants of the same family, or a name that is one typo away.
+   */
   private static String unknown(String kind) {
     var text = plain(kind);
     var near =

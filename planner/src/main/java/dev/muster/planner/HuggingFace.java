@@ -56,20 +56,20 @@ public final class HuggingFace {
   }
 
   /**
-   * Reads one.
+   * Reads a model from its {@code config.json}.
    *
-   * @param name for tables
-   * @throws IllegalArgumentException it is no JSON, or lacks something; says what
+   * @param name the model's name in tables and messages
+   * @throws IllegalArgumentException the text is no JSON, or lacks a required key
    */
   public static TransformerSpec model(String name, String json) {
     return read(name, json).model();
   }
 
   /**
-   * Reads one, with notes.
+   * Reads a model from its {@code config.json}, with notes on the count.
    *
-   * @throws NotUnderstood its family is unknown
-   * @throws IllegalArgumentException it is no JSON, or lacks something; says what
+   * @throws NotUnderstood the model's family is unknown
+   * @throws IllegalArgumentException the text is no JSON, or lacks a required key
    */
   public static Reading read(String name, String json) {
     try {
@@ -169,13 +169,13 @@ public final class HuggingFace {
   private NotUnderstood unknown(String type) {
     var lower = type.toLowerCase(Locale.ROOT).strip();
     var near = NearestKey.of(lower, ModelFamily.types().stream().sorted().toList());
-    // Another digit is another generation, and no typing error.
-    boolean slip =
+    // Another digit is another version of the model, and no typo.
+    boolean isTypo =
         near.equals(lower)
             || NearestKey.misspelt(lower, near) && !lower.matches(".*\\d.*") && near.length() > 4;
     return new NotUnderstood(
         "%s has the model_type %.60s, which Muster does not know%s"
-            .formatted(name, type, slip ? " (did you mean " + near + "?)" : ""));
+            .formatted(name, type, isTypo ? " (did you mean " + near + "?)" : ""));
   }
 
   private TransformerSpec multimodal(ModelConfig root, String architecture) {
@@ -184,11 +184,11 @@ public final class HuggingFace {
       throw new NotUnderstood(name + " has an audio_config, which Muster does not know");
     }
     var text = part(root, "text");
-    boolean blind = family.is("optional-tower") && !root.value("vision_config").isObject();
+    boolean lacksVision = family.is("optional-tower") && !root.value("vision_config").isObject();
     boolean tied = root.flag(TIED) || family.is("inherits-tie") && text.flag(TIED);
-    long seeing =
-        blind ? 0 : VisionTowers.parameters(root, part(root, "vision"), text.size("hidden_size"));
-    var model = new FamilyCount(text, architecture).spec(tied, seeing);
+    long visionParameters =
+        lacksVision ? 0 : VisionTowers.parameters(root, part(root, "vision"), text.size("hidden_size"));
+    var model = new FamilyCount(text, architecture).spec(tied, visionParameters);
     if (tied && !json.has(TIED) && !text.flag(TIED)) {
       noteOutputLayer(model);
     }

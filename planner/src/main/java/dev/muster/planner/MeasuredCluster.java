@@ -13,13 +13,13 @@ import java.util.stream.Collectors;
 
 /**
  * A cluster as {@code muster plan --measure} found it, in a file that people read and change. Its
- * rates are those that programs reach.
+ * rates are the rates that programs reach.
  *
- * @param elementRate bytes per second that functions of single numbers read and write, as a layer
- *     has them between its matrix products
- * @param startSeconds that a host takes to start a layer, forward and backward
- * @param collectiveSeconds that an exchange takes at least
- * @param waiting how many times as long a step takes where each rank waits for the slowest one
+ * @param elementRate bytes per second that the elementwise operations between a layer's matmuls
+ *     read and write
+ * @param startSeconds the time that a host takes to launch a layer, forward and backward
+ * @param collectiveSeconds the least time that a collective takes
+ * @param waiting the factor by which a step slows down when each rank waits for the slowest rank
  */
 public record MeasuredCluster(
     ClusterSpec card,
@@ -54,12 +54,11 @@ public record MeasuredCluster(
   }
 
   /**
-   * The same, but for the rate of functions of single numbers: the one with which a layer takes as
-   * long as it was seen to.
+   * Returns this cluster with the elementwise rate at which a layer takes as long as was measured.
    *
-   * @param layer a model of one
-   * @param batch samples at once
-   * @param seconds forward and backward
+   * @param layer a model of one layer
+   * @param batch the samples in one pass
+   * @param seconds the measured time of the forward and backward pass
    */
   public MeasuredCluster seen(TransformerSpec layer, int batch, double seconds) {
     double without = with(Double.MAX_VALUE).layerSeconds(layer, batch);
@@ -79,13 +78,13 @@ public record MeasuredCluster(
   }
 
   /**
-   * What of the rates is reached: all by one rank, less by several.
+   * Returns the share of the rates that is reached: all of it by one rank, and less by several.
    *
-   * @param ranks that end each step together
+   * @param ranks how many ranks end each step together
    */
   public Efficiency efficiency(int ranks) {
     double unhidden = card.processor() ? 1 : 0; // a CPU cannot compute while it starts kernels
-    var own =
+    var ofOneRank =
         new Efficiency(
             1,
             elementRate / card.memoryRate(),
@@ -100,12 +99,12 @@ public record MeasuredCluster(
             startSeconds,
             LayerFactors.NONE,
             Optional.empty());
-    return ranks == 1 ? own : own.slower(waiting);
+    return ranks == 1 ? ofOneRank : ofOneRank.slower(waiting);
   }
 
   /**
-   * One node of it where so many ranks compute. More of them than cores or GPUs take turns: to each
-   * it is as if it had a slower one for itself.
+   * Returns one node on which so many ranks compute. If the ranks outnumber the cores or GPUs, they
+   * take turns, as if each rank had a slower device to itself.
    */
   public Cluster sharedBy(int ranks) {
     double turns = Math.max(1, (double) ranks / card.gpusPerNode());
@@ -131,7 +130,7 @@ public record MeasuredCluster(
    * Parses a cluster description.
    *
    * @param name the file's name, for error messages
-   * @throws IllegalArgumentException it is no such file; says what is wrong
+   * @throws IllegalArgumentException the text is no cluster description
    */
   public static MeasuredCluster read(String name, String text) {
     try {
@@ -172,7 +171,7 @@ public record MeasuredCluster(
         of.hasPath(WAITING) ? of.getDouble(WAITING) : 1);
   }
 
-  /** As a file has it. */
+  /** Returns the text of the cluster's file. */
   public String text() {
     var values = new HashMap<String, Double>();
     values.put(ELEMENT_RATE, elementRate / GIGA);

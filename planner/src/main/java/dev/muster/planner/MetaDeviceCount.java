@@ -11,8 +11,8 @@ import java.util.Optional;
 import java.util.function.Supplier;
 
 /**
- * Joins Muster's own count of a config.json with that of transformers on PyTorch's meta device. The
- * count of transformers wins, because it is of the model that a script will build.
+ * Joins Muster's own count of a config.json with the count of transformers on PyTorch's meta
+ * device. The count of transformers wins, because it describes the model that a script will build.
  */
 public final class MetaDeviceCount {
   private static final double TOLERANCE = 0.01;
@@ -30,7 +30,7 @@ public final class MetaDeviceCount {
    *
    * @param transformers gives the answer of {@code muster/measure/meta_device.py}; it is not asked
    *     about a file that is plainly wrong
-   * @throws IllegalArgumentException neither can count the model; says why
+   * @throws IllegalArgumentException neither Muster nor transformers can count the model
    */
   public static Reading read(String name, String json, Supplier<String> transformers) {
     Reading own;

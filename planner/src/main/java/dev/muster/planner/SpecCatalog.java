@@ -11,7 +11,7 @@ public final class SpecCatalog {
   /**
    * A model by its name.
    *
-   * @throws IllegalArgumentException it is unknown; names what comes near
+   * @throws IllegalArgumentException the name is unknown; the message suggests similar names
    */
   public static TransformerSpec model(String name) {
     return ModelCatalog.model(name);
@@ -20,7 +20,7 @@ public final class SpecCatalog {
   /**
    * GPUs as people write them, such as {@code 64xH100}.
    *
-   * @throws IllegalArgumentException it cannot be read, or the kind is unknown
+   * @throws IllegalArgumentException the text cannot be read, or the kind is unknown
    */
   public static Gpus gpus(String text) {
     return GpuCatalog.gpus(text);

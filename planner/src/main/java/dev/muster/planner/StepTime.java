@@ -3,10 +3,10 @@ package dev.muster.planner;
 import java.util.Map;
 
 /**
- * How long one step takes, and on what. A sum of what each part would take at the rates of the
- * cluster, with {@link Efficiency}'s few constants.
+ * The time of one step, by part. Each part is predicted from the cluster's rates and the few
+ * constants of {@link Efficiency}.
  *
- * @param seconds by part, of the stage that has most to do
+ * @param seconds the time of each part on the pipeline stage with the most work
  */
 public record StepTime(Map<Part, Double> seconds) {
   /** What the time goes to. */
@@ -33,17 +33,17 @@ public record StepTime(Map<Part, Double> seconds) {
     }
   }
 
-  /** The whole step. */
+  /** Returns the seconds of the whole step. */
   public double total() {
     return seconds.values().stream().mapToDouble(Double::doubleValue).sum();
   }
 
-  /** Predicts it on a cluster. */
+  /** Predicts the step time on a cluster. */
   public static StepTime of(TransformerSpec model, Cluster on, Layout layout, int batch) {
     return of(model, on.kind(), layout, batch, on.software(), on.of());
   }
 
-  /** Predicts it. */
+  /** Predicts the step time. */
   public static StepTime of(
       TransformerSpec model,
       ClusterSpec cluster,

@@ -4,7 +4,7 @@ import static dev.muster.planner.LinearLayer.Role.ATTENTION;
 
 import java.util.List;
 
-/** Counts attention of all kinds, and the blocks that stand in its place in hybrid models. */
+/** Counts attention of all kinds, and the blocks that replace attention in hybrid models. */
 final class TokenMixers {
   private final ModelConfig config;
   private final ModelFamily family;
@@ -62,7 +62,7 @@ final class TokenMixers {
     return family.trait("attention").equals("latent");
   }
 
-  /** Adds what the family has in this layer. */
+  /** Adds the mixer that the family has in this layer. */
   void addLayer(int layer) {
     boolean attends = attends(layer);
     if (attends) {
@@ -204,7 +204,7 @@ final class TokenMixers {
     tally.other(inner + 3 * heads);
   }
 
-  /** Its gates for forgetting and for the output each pass through the width of one head. */
+  /** The forget gate and the output gate each pass through the width of one head. */
   private void addKimiDeltaAttention() {
     long heads = config.size("linear_num_heads");
     long width = config.size("linear_head_dim");

@@ -9,7 +9,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 class SpecCatalogTest {
-  /** As many parameters, in thousands of millions, as their authors say. */
+  /** The models have as many billions of parameters as their authors state. */
   @ParameterizedTest
   @CsvSource({
     "gpt2-xl, 1.558",
