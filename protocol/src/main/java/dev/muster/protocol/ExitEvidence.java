@@ -8,9 +8,10 @@ import java.util.Locale;
  * @param printedProgress the last step or epoch counter that the node's ranks printed, as one
  *     number that grows with both; -1 if they printed none
  * @param outOfMemory whether the kernel's OOM kill count rose just before the exit
- * @param oomKills that count; -1 if it cannot be read
+ * @param oomKills the kernel's OOM kill count; -1 if it cannot be read
  * @param memoryLimitBytes the lowest limit of the cgroup and its parents; 0 if none is visible
- * @param cgroup the one that sets the limit, else the worker's own; empty: the count is the host's
+ * @param cgroup the cgroup that sets the limit, or else the worker's cgroup; empty if the count is
+ *     the host's
  * @param resumable whether a rank of the host has noted that a restart would resume from saved
  *     state
  */

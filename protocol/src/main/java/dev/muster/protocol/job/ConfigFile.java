@@ -24,9 +24,9 @@ public final class ConfigFile {
   private ConfigFile() {}
 
   /**
-   * Returns what the file says, unresolved.
+   * Returns the file's configuration, unresolved.
    *
-   * @throws ConfigException it cannot be read, is no HOCON, or is past a limit
+   * @throws ConfigException the file cannot be read, is no HOCON, or is past a limit
    */
   public static Config parse(Path file) {
     return Substitutions.requireBounded(new ConfigFile().file(file));

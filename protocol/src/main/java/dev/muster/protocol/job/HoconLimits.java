@@ -26,7 +26,7 @@ final class HoconLimits {
 
   private static final Set<String> ASSIGNMENTS = Set.of("=", ":", "+=");
 
-  private int tokens; // in a file and all that it includes, as are the substitutions
+  private int tokens; // both counts cover a file and all its includes
   private int substitutions;
 
   /** An open section, list or substitution. */

@@ -16,11 +16,11 @@ import java.util.stream.Collectors;
 
 /**
  * What reloads have changed of a job's workers. It applies to the command of every node, since each
- * may have its own interpreter and script.
+ * node may have its own interpreter and script.
  *
  * @param number the reload's sequence number, from 1
- * @param arguments replace all of the program's own; null keeps those
- * @param settings override those of {@code muster.worker.settings}
+ * @param arguments replace all of the program's arguments; null keeps the original arguments
+ * @param settings override the values of {@code muster.worker.settings}
  */
 public record Revision(int number, @Nullable List<String> arguments, Map<String, String> settings) {
   /** The job as it was started. */
@@ -29,7 +29,7 @@ public record Revision(int number, @Nullable List<String> arguments, Map<String,
   /** Tells a reloaded worker the number; as in Python's {@code muster._state.hyperparameters}. */
   public static final String VARIABLE = "MUSTER_REVISION";
 
-  /** The master forms groups by these, or they decide which samples a step has. */
+  /** The master forms groups by these settings, or they decide which samples a step has. */
   public static final Set<String> FIXED =
       Set.of(
           Mesh.SETTING, ElasticBatch.SETTING, SmallerMeshes.SETTING, "batch", "data", "data-mark");
@@ -47,7 +47,7 @@ public record Revision(int number, @Nullable List<String> arguments, Map<String,
   /**
    * Returns the revision that follows this one.
    *
-   * @param newArguments null keeps those of this one
+   * @param newArguments null keeps the arguments of this revision
    */
   public Revision next(int newNumber, List<String> newArguments, Map<String, String> changed) {
     var all = new HashMap<>(settings);
@@ -55,7 +55,7 @@ public record Revision(int number, @Nullable List<String> arguments, Map<String,
     return new Revision(newNumber, newArguments == null ? arguments : newArguments, all);
   }
 
-  /** Returns what a reader without the run's key may see of it. */
+  /** Returns what a reader without the run's key may see of this revision. */
   public Revision withNumberOnly() {
     return new Revision(number, null, Map.of());
   }

@@ -20,14 +20,17 @@ public final class StopBudget {
     return job.graceNs() == JobSpec.SCRIPT_GRACE_NS ? usualNs : job.graceNs();
   }
 
-  /** Returns how long they may take when nothing has failed: time for a long step and a save. */
+  /**
+   * Returns how long a command's ranks may take when nothing has failed: time for a long step and a
+   * save.
+   */
   public static long regroupNs(JobSpec job) {
     return Math.max(job.graceNs(), job.stopWithinNs());
   }
 
   /**
    * Returns how long a script may run after it has been given the signal of a stop. The default
-   * grace period of managed workers is meant for those that only have to exit.
+   * grace period of managed workers is meant for workers that only have to exit.
    */
   public static long scriptNs(JobSpec job) {
     boolean isDefault = job.worker().managed() && job.graceNs() == MANAGED_GRACE_NS;

@@ -88,9 +88,9 @@ final class Substitutions {
 
   /** Returns an upper bound. A reference back to the value itself may double the value. */
   private double size(Value value) {
-    var known = sizes.putIfAbsent(value.path, IN_PROGRESS);
-    if (known != null) {
-      return known;
+    var cached = sizes.putIfAbsent(value.path, IN_PROGRESS);
+    if (cached != null) {
+      return cached;
     }
     double size = value.text.length();
     double factor = 1;

@@ -3,12 +3,12 @@ package dev.muster.protocol.local;
 import java.util.Optional;
 
 /**
- * Why a worker cannot restore a saved state. It is a tag in the text of {@link
- * FromWorker.RestoreFailed}, which agents pass on and journals keep: a text without one, as in the
- * journal of an earlier release, is replayed as it was decided then.
+ * Why a worker cannot restore a saved state. The problem is a tag in the text of {@link
+ * FromWorker.RestoreFailed}, which agents pass on and journals keep: a text without a tag, as in
+ * the journal of an earlier release, is replayed as it was decided then.
  */
 public enum RestoreProblem {
-  /** The state is intact but does not fit the program; an older one would not fit either. */
+  /** The state is intact but does not fit the program; an older state would not fit either. */
   MISMATCH("[mismatch]"),
 
   /** The state is damaged, incomplete or gone. */
@@ -20,7 +20,7 @@ public enum RestoreProblem {
   DAMAGED("[damaged]"),
   /** The state was read, and the script or its framework raised an error while loading it. */
   RAISED("[raised]"),
-  /** As {@link #RAISED}, but the error is one of a network, a disk or memory. */
+  /** As {@link #RAISED}, but the error comes from a network, a disk or memory. */
   OUTAGE("[outage]"),
   /** Follows another tag if the script has a checkpoint of its own, which it can load instead. */
   HAS_OWN("[own]"),
@@ -49,11 +49,11 @@ public enum RestoreProblem {
 
   /** Returns the text without any tag. */
   public static String untagged(String text) {
-    String rest = text;
+    String stripped = text;
     for (var problem : values()) {
-      rest = rest.replace(problem.tag + " ", "");
+      stripped = stripped.replace(problem.tag + " ", "");
     }
-    return rest;
+    return stripped;
   }
 
   /** Returns what follows this tag, if the text has it. */

@@ -11,9 +11,9 @@ import java.util.List;
  * @param form the command that formed the node's newest group; null if none
  * @param trained whether the node's members have committed a step in that group
  * @param saveEvery steps between two snapshots in that group, as last commanded
- * @param parts which shard each rank of that group holds; empty if no worker has said
+ * @param parts which shard each rank of that group holds; empty if no worker has reported it
  * @param sharded whether each worker holds only a shard of the state
- * @param unit what the workers' throughput counts; empty if no worker has said
+ * @param unit what the workers' throughput counts; empty if no worker has reported it
  */
 public record NodeHistory(
     int nextWorker,

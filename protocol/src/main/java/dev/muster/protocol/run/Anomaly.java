@@ -8,15 +8,15 @@ import java.util.TreeMap;
 /**
  * A silent failure that was found, and what was done about it.
  *
- * @param generation the generation of the group in which it was found
- * @param step at which it was found
+ * @param generation the generation of the group in which the anomaly was found
+ * @param step the step at which the anomaly was found
  * @param kind one of the constants of this class
- * @param ranks those that are blamed; empty if none can be
+ * @param ranks the blamed ranks; empty if no rank can be blamed
  * @param node the node of the first blamed rank; empty if there is none
  * @param device the device of the first blamed rank, such as {@code GPU 1} or {@code worker n0/1};
  *     may be empty
- * @param remedy what was done, such as {@code rolled back to step 48}; empty if it was only
- *     reported
+ * @param remedy what was done, such as {@code rolled back to step 48}; empty if the anomaly was
+ *     only reported
  * @param text a sentence for the user
  * @param evidence the figures behind the finding
  */
@@ -30,7 +30,7 @@ public record Anomaly(
     String remedy,
     String text,
     Map<String, String> evidence) {
-  /** The topic of an anomaly's event is this followed by its kind. */
+  /** The topic of an anomaly's event is this prefix followed by its kind. */
   public static final String TOPIC = "anomaly.";
 
   /** Replicas of the state are not equal. */
@@ -51,7 +51,7 @@ public record Anomaly(
   /** All ranks have skipped the update of a step. */
   public static final String UPDATE_SKIPPED = "update-skipped";
 
-  /** All ranks have skipped a batch that one could not load. */
+  /** All ranks have skipped a batch that one rank could not load. */
   public static final String BATCH_SKIPPED = "batch-skipped";
 
   /** Ranks wait because they have called different collectives. */
@@ -75,13 +75,17 @@ public record Anomaly(
   /** The ranks have taken edited code or arguments. */
   public static final String RELOAD = "reload";
 
-  /** The ranks refuse to resume until the user has decided something. It is never recorded. */
+  /** The ranks refuse to resume until the user has decided. This kind is never recorded. */
   public static final String REFUSED = "refused";
 
-  /** The ranks continue with something that the user has changed. It goes to the run's history. */
+  /**
+   * The ranks continue with a change that the user has made. This kind goes to the run's history.
+   */
   public static final String CHANGED = "changed";
 
-  /** The script is about to exit with 0 before the end of its training. It is never recorded. */
+  /**
+   * The script is about to exit with 0 before the end of its training. This kind is never recorded.
+   */
   public static final String PLANNED_EXIT = "planned-exit";
 
   /** Copies the collections, and sorts the evidence by name. */
@@ -90,7 +94,7 @@ public record Anomaly(
     evidence = Collections.unmodifiableMap(new TreeMap<>(evidence));
   }
 
-  /** Returns the same with another remedy. */
+  /** Returns this anomaly with another remedy. */
   public Anomaly remedied(String how) {
     return new Anomaly(generation, step, kind, ranks, node, device, how, text, evidence);
   }

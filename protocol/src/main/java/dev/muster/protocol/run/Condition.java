@@ -1,13 +1,13 @@
 package dev.muster.protocol.run;
 
-/** What a run is doing, as an operator asks it. {@link RunState} is the phase of its master. */
+/** What a run is doing, from an operator's view. {@link RunState} is the phase of its master. */
 public enum Condition {
   /** The ranks have yet to make their first step after a start, a pause or a planned change. */
   STARTING,
   /** The ranks run, and no step of the run has ever been reported. */
   RUNNING,
   TRAINING,
-  /** The next step takes much longer than the recent ones. */
+  /** The next step takes much longer than recent steps. */
   WAITING_FOR_STEP,
   /** No step has followed the last failure yet. */
   RECOVERING,

@@ -9,13 +9,13 @@ import java.util.Map;
 
 /**
  * Copies in memory of small text files that a run needs, to write them again if they are deleted.
- * One thread.
+ * Not thread-safe.
  */
 public final class FileCopies {
   private final List<Path> files;
   private final Map<Path, String> contents = new LinkedHashMap<>();
 
-  /** Reads those of the files that exist. */
+  /** Reads the given files that exist. */
   public FileCopies(List<Path> files) {
     this.files = List.copyOf(files);
     refresh();

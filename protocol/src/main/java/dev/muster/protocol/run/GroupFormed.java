@@ -9,14 +9,14 @@ import java.util.regex.Pattern;
 /**
  * The workers of a trainer formed a group: {@code generation.formed} of {@code events.jsonl}.
  *
- * @param lostSteps committed before, and given up; {@link Recovery#UNKNOWN} for a script that is
- *     restarted as a whole, and may resume from a checkpoint of its own
+ * @param lostSteps the committed steps that are rolled back; {@link Recovery#UNKNOWN} for a script
+ *     that is restarted as a whole, and may resume from a checkpoint of its own
  * @param goesBack whether the rollback is deliberate, to continue with other data; otherwise no
  *     surviving worker holds the lost steps
- * @param reason why now
- * @param source what the state is read from, {@code memory} or {@code storage}; empty: its members
- *     hold it, or training begins
- * @param fetched shards of it that come from peers
+ * @param reason why the group forms at this time
+ * @param source what the state is read from, {@code memory} or {@code storage}; empty: the members
+ *     hold the state, or training begins
+ * @param fetched how many shards of the state come from peers
  * @param members workers by rank
  * @param tainted the lost steps are redone because their results may be wrong
  */
@@ -38,10 +38,10 @@ public record GroupFormed(
   private static final Pattern DECISION =
       Pattern.compile("generation\\.formed: generation (\\d+): (\\d+) workers from step (\\d+):.*");
 
-  /** What a journal keeps of it. */
+  /** The part of this event that a journal keeps. */
   public record Start(long generation, int workers, long startStep) {}
 
-  /** As the master tells it. */
+  /** Returns the event as the master reports it. */
   public Observation observation() {
     return new Observation(
         TOPIC,
@@ -91,7 +91,7 @@ public record GroupFormed(
     return text;
   }
 
-  /** Reads a line again; empty for other events, and for groups of plain commands. */
+  /** Parses an event; empty for other events, and for groups of unmanaged commands. */
   public static Optional<GroupFormed> in(Event event) {
     var fields = event.fields();
     if (!event.topic().equals(TOPIC) || !fields.containsKey("startStep")) {
@@ -117,15 +117,15 @@ public record GroupFormed(
     return fields.get(name) instanceof Number number ? number.longValue() : 0;
   }
 
-  /** Reads a decision of a journal, which keeps the sentence alone; empty for others. */
+  /** Reads a decision of a journal, which keeps the sentence alone; empty for other decisions. */
   public static Optional<Start> decided(String decision) {
-    var found = DECISION.matcher(decision);
-    return found.matches()
+    var match = DECISION.matcher(decision);
+    return match.matches()
         ? Optional.of(
             new Start(
-                Long.parseLong(found.group(1)),
-                Integer.parseInt(found.group(2)),
-                Long.parseLong(found.group(3))))
+                Long.parseLong(match.group(1)),
+                Integer.parseInt(match.group(2)),
+                Long.parseLong(match.group(3))))
         : Optional.empty();
   }
 }

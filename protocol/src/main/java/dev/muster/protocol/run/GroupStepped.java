@@ -11,7 +11,7 @@ import java.util.Optional;
 public record GroupStepped(long generation, long step) {
   public static final String TOPIC = "group.stepped";
 
-  /** Returns the event as the master tells it. */
+  /** Returns the event as the master reports it. */
   public Observation observation() {
     return new Observation(
         TOPIC,
@@ -19,7 +19,7 @@ public record GroupStepped(long generation, long step) {
         Map.of("generation", generation, "step", step));
   }
 
-  /** Reads a line again; empty for other events. */
+  /** Parses an event; empty for other events. */
   public static Optional<GroupStepped> in(Event event) {
     return event.topic().equals(TOPIC)
         ? Optional.of(new GroupStepped(event.number("generation", 0), event.number("step", 0)))

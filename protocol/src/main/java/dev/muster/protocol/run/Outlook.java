@@ -7,7 +7,8 @@ package dev.muster.protocol.run;
  * @param inPlace another rank has a replica of each rank's state, and keeps its process
  * @param snapshotStep the newest step that is due to be in a snapshot; {@link #NO_SNAPSHOTS} if
  *     only the script saves its state
- * @param stepLagMillis how long the master had known its newest step when it first reported it
+ * @param stepLagMillis how long the master had known its newest step when it first reported that
+ *     step
  */
 public record Outlook(
     boolean paused,

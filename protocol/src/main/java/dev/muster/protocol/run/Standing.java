@@ -1,14 +1,14 @@
 package dev.muster.protocol.run;
 
 /**
- * How a run stands by the record of its whole life. All views show these figures. A time or a loss
+ * A run's current figures, from its whole record. All views show these figures. A time or a loss
  * that is unknown is NaN.
  *
- * @param seconds since the condition began
- * @param step the newest that is known, also while a restarted script has reported none
- * @param stepAgeSeconds since that step
+ * @param seconds the time since the condition began
+ * @param step the newest known step, also while a restarted script has reported none
+ * @param stepAgeSeconds the time since that step
  * @param stepSeconds the median duration of recent steps
- * @param remainingSeconds until the last step at that pace
+ * @param remainingSeconds the time until the last step at that pace
  * @param loss the newest training loss; NaN also while it is not finite
  * @param notFiniteSince the step since which the loss is not finite; 0 if it is finite or unknown
  * @param stepsRedone committed steps that were rolled back, as far as they could be counted

@@ -36,10 +36,10 @@ public final class Authority {
     AGENT
   }
 
-  /** A new one is taken when a third of it has passed. */
+  /** How long a certificate is valid. It is renewed when a third of this time has passed. */
   public static final Duration VALIDITY = Duration.ofDays(6);
 
-  /** For clocks that are behind. */
+  /** How far a certificate is backdated, for clocks that are behind. */
   static final Duration BEFORE = Duration.ofDays(1);
 
   private static final Duration VALIDITY_OF_OWN = Duration.ofDays(3650);
@@ -91,7 +91,7 @@ public final class Authority {
     }
   }
 
-  /** Says what it was given. */
+  /** A generator that returns the given bytes, so that the keys follow from the secret. */
   private static final class Given extends SecureRandom {
     private static final long serialVersionUID = 1;
 
@@ -111,7 +111,7 @@ public final class Authority {
     }
   }
 
-  /** By which others know it: SHA-256 of its public key. */
+  /** Returns the SHA-256 hash of the public key, by which peers recognize this authority. */
   public byte[] hash() {
     return hash(keys.getPublic());
   }
@@ -124,17 +124,17 @@ public final class Authority {
     }
   }
 
-  /** Keys and certificate of a new member of the run, from now on. */
+  /** Returns the key and the certificate of a new member of the run, valid from {@code now}. */
   public Identity identity(Role role, Instant now) {
     var fresh = freshKeys();
     return new Identity(fresh.getPrivate(), chain(role, fresh.getPublic(), now));
   }
 
   /**
-   * The certificate of a key and this authority's own.
+   * Returns the certificate of a key, followed by this authority's certificate.
    *
-   * @param publicKey as X.509 encodes it
-   * @throws GeneralSecurityException not a key of Ed25519
+   * @param publicKey the key in its X.509 encoding
+   * @throws GeneralSecurityException the key is no Ed25519 key
    */
   public List<X509Certificate> certify(Role role, byte[] publicKey, Instant now)
       throws GeneralSecurityException {
@@ -146,12 +146,12 @@ public final class Authority {
    * Issues a master's identity for clients outside the run, which verify the host name that they
    * connected to.
    *
-   * @param host a name, or an address as numbers
+   * @param host a host name or a numeric address
    */
   public Identity identityOf(String host, Instant now) {
     var fresh = freshKeys();
-    var own = certificate(Role.MASTER.name(), fresh.getPublic(), now, VALIDITY, false, names(host));
-    return new Identity(fresh.getPrivate(), List.of(own, own(now)));
+    var ofHost = certificate(Role.MASTER.name(), fresh.getPublic(), now, VALIDITY, false, names(host));
+    return new Identity(fresh.getPrivate(), List.of(ofHost, own(now)));
   }
 
   private static byte[] names(String host) {

@@ -10,7 +10,7 @@ import javax.crypto.Cipher;
 import javax.crypto.spec.GCMParameterSpec;
 import javax.crypto.spec.SecretKeySpec;
 
-/** Encrypts small files in the checkpoint location with AES-256-GCM. Any thread. */
+/** Encrypts small files in the checkpoint location with AES-256-GCM. Thread-safe. */
 public record Sealing(Secret key) {
   private static final int NONCE_BYTES = 12;
   private static final int TAG_BYTES = 16;

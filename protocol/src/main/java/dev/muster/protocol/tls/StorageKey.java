@@ -12,7 +12,7 @@ import javax.crypto.Mac;
  * the last: an HMAC-SHA256 of the run's name, the file's role, and all other bytes. So a file is
  * valid neither in another run nor under another name, and readers without the key can parse it. An
  * object that may hold arguments is sealed: its field before the last has the encrypted object, and
- * the others have only what any reader may see.
+ * the other fields have only what any reader may see.
  */
 public final class StorageKey {
   private static final String FIELD = ",\"signature\":\"";

@@ -8,10 +8,10 @@ import java.util.Base64;
 import java.util.Optional;
 
 /**
- * What lets a host join a run, as one word to paste: {@code mu1.<hash of the authority>.<secret>}.
- * The hash proves the master before the secret is said.
+ * The credential with which a host joins a run, as one word to paste: {@code mu1.<hash of the
+ * authority>.<secret>}. The hash authenticates the master before the secret is sent.
  *
- * @param authority SHA-256 of its public key
+ * @param authority the SHA-256 hash of the certificate authority's public key
  * @param secret 16 bytes
  */
 public record Token(byte[] authority, byte[] secret) {
@@ -22,7 +22,7 @@ public record Token(byte[] authority, byte[] secret) {
   private static final String VERSION = "mu1";
   private static final SecureRandom RANDOM = new SecureRandom();
 
-  /** One more for the runs of an authority. */
+  /** Creates another token for the runs of a certificate authority. */
   public static Token of(Authority authority) {
     return new Token(authority.hash(), random());
   }
@@ -46,24 +46,25 @@ public record Token(byte[] authority, byte[] secret) {
     return Secret.of(Arrays.copyOf(secret, Secret.BYTES)).derived("authority");
   }
 
-  /** What makes the authority; empty: this token was made for a run that there is already. */
+  /** Returns the seed of the certificate authority; empty if this token is for an existing run. */
   public Optional<Secret> founds() {
     return Optional.of(founded(secret)).filter(seed -> isOf(Authority.of(seed)));
   }
 
   /**
-   * The secret of a run that it founds, the same for each of its masters; empty: it founds none.
+   * Returns the secret of the run that this token founds, which is the same for all its masters;
+   * empty if the token founds no run.
    */
   public Optional<Secret> secretOfRun() {
     return founds().map(Token::secretOfRun);
   }
 
-  /** The same, from what makes the authority. */
+  /** Returns a run's secret, given the seed of its certificate authority. */
   public static Secret secretOfRun(Secret seed) {
     return seed.derived("run");
   }
 
-  /** Whether a run with this authority may take it. */
+  /** Whether a run with this authority may accept this token. */
   public boolean isOf(Authority other) {
     return MessageDigest.isEqual(other.hash(), authority);
   }
@@ -71,7 +72,7 @@ public record Token(byte[] authority, byte[] secret) {
   /**
    * Reads what {@link #text} wrote.
    *
-   * @throws IllegalArgumentException another text; the message does not repeat it
+   * @throws IllegalArgumentException the text is no token; the message does not repeat the text
    */
   public static Token parse(String text) {
     var words = text.strip().split("\\.", -1);
@@ -97,7 +98,7 @@ public record Token(byte[] authority, byte[] secret) {
     return message.replaceAll(VERSION + "\\.[\\w-]{43}\\.[\\w-]+", VERSION + ".…");
   }
 
-  /** To be pasted; holds the secret. */
+  /** Returns the token as text to paste, which includes the secret. */
   public String text() {
     var encoder = Base64.getUrlEncoder().withoutPadding();
     return VERSION + "." + encoder.encodeToString(authority) + "." + encoder.encodeToString(secret);
