@@ -35,11 +35,12 @@ final class FileRecords implements Records {
   }
 
   /**
-   * Opens it, or makes an empty one.
+   * Opens the file, or creates an empty file.
    *
-   * @param syncs whether a flush waits for the disk; otherwise it survives only this process
-   * @throws IOException another process has it open, it cannot be read or written, or a later
-   *     version of Muster has written it
+   * @param syncs whether a flush waits for the disk; otherwise the data survive only the end of
+   *     this process
+   * @throws IOException another process has the file open, the file cannot be read or written, or a
+   *     later version of Muster has written it
    */
   static FileRecords open(Path file, boolean syncs) throws IOException {
     Files.createDirectories(file.getParent());
@@ -70,7 +71,7 @@ final class FileRecords implements Records {
     }
   }
 
-  /** Opens it without changing it. */
+  /** Opens the file without changing it. */
   static FileRecords read(Path file) throws IOException {
     return open(file, new MVStore.Builder().readOnly(), false);
   }
@@ -106,16 +107,16 @@ final class FileRecords implements Records {
   @Override
   public Map<String, byte[]> below(String prefix) throws IOException {
     return done(() -> {
-      var found = new LinkedHashMap<String, byte[]>();
+      var matches = new LinkedHashMap<String, byte[]>();
       var cursor = records.cursor(prefix);
       while (cursor.hasNext()) {
         var name = cursor.next();
         if (!name.startsWith(prefix)) {
           break;
         }
-        found.put(name, cursor.getValue());
+        matches.put(name, cursor.getValue());
       }
-      return found;
+      return matches;
     });
   }
 
@@ -137,6 +138,6 @@ final class FileRecords implements Records {
 
   @Override
   public void close() {
-    store.closeImmediately(); // what counts was flushed
+    store.closeImmediately(); // all committed records were flushed
   }
 }

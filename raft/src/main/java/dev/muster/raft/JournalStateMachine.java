@@ -9,18 +9,18 @@ import java.util.List;
 import java.util.function.Consumer;
 
 /**
- * What the members agree on: which leader is the newest, the journal's entries since the last that
- * begins it, and a note beside them. An entry of an older leader that comes late counts nowhere.
- * One thread.
+ * The state on which the members agree: the newest leader's number, the journal's entries since its
+ * last state snapshot, and one note. A late entry of an older leader is ignored by all members. Not
+ * thread-safe.
  */
 final class JournalStateMachine implements StateMachine {
-  /** What becomes of an entry; its place here is in the log. */
+  /** The effect of an entry. The log stores the ordinals of these constants. */
   enum Kind {
-    /** The journal goes on with it. */
+    /** The entry is appended to the journal. */
     GOES_ON,
-    /** The journal begins with it. */
+    /** The entry replaces all earlier entries of the journal. */
     BEGINS,
-    /** It is the note, in the place of the former one. */
+    /** The entry replaces the note. */
     NOTE
   }
 
@@ -39,9 +39,9 @@ final class JournalStateMachine implements StateMachine {
   private long leader;
 
   /**
-   * None yet.
+   * Creates a state without entries.
    *
-   * @param noted told of each new note
+   * @param noted notified of each new note
    */
   JournalStateMachine(Runnable noted) {
     this.noted = noted;
@@ -52,12 +52,12 @@ final class JournalStateMachine implements StateMachine {
     return new byte[] {NOTHING};
   }
 
-  /** Makes a new leader; its answer is the leader's number. */
+  /** Returns the operation that registers a new leader; its result is the leader's number. */
   static byte[] claim() {
     return new byte[] {CLAIM};
   }
 
-  /** By a leader; its answer is whether they count. */
+  /** Returns a leader's append operation; its result is whether the entries were accepted. */
   static byte[] append(long leader, List<Entry> entries) {
     int bytes = entries.stream().mapToInt(entry -> BEFORE_ENTRY + entry.bytes().length).sum();
     var out = ByteBuffer.allocate(1 + Long.BYTES + bytes).put(APPEND).putLong(leader);
@@ -71,7 +71,7 @@ final class JournalStateMachine implements StateMachine {
     return List.copyOf(kept);
   }
 
-  /** Empty: there is none yet. */
+  /** Returns the note; empty if there is none yet. */
   byte[] note() {
     return note;
   }
@@ -109,7 +109,7 @@ final class JournalStateMachine implements StateMachine {
     }
   }
 
-  /** The same pieces at every member, as they may come from several. */
+  /** Every member makes the same chunks, since a follower may get them from several members. */
   @Override
   public void takeSnapshot(long index, Consumer<Object> chunks) {
     var piece = new ArrayList<Entry>();
@@ -150,7 +150,7 @@ final class JournalStateMachine implements StateMachine {
           chunks.stream().map(each -> ((SnapshotChunk) each).getOperation()).toList());
     }
     for (var entry : stored.getLogEntries()) {
-      if (entry.getOperation() instanceof byte[] operation) { // others change the membership
+      if (entry.getOperation() instanceof byte[] operation) { // other kinds change the membership
         runOperation(entry.getIndex(), operation);
       }
     }

@@ -9,14 +9,14 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * The time in which this member leads. Entries that come while others are on their way go together.
- * All but what {@link SharedLog.Term} offers is for tasks of the host.
+ * The time in which this member leads. Entries that arrive during a replication are sent as one
+ * batch. Except for the methods of {@link SharedLog.Term}, only tasks of the host may call it.
  */
 final class Leadership implements SharedLog.Term {
-  private static final int TOGETHER = 256;
-  private static final int TOGETHER_BYTES = 128 << 10;
+  private static final int BATCH_ENTRIES = 256;
+  private static final int BATCH_BYTES = 128 << 10;
 
-  /** Clocks may differ by a tenth in how fast they go. */
+  /** The rates of two clocks may differ by a tenth. */
   private static final long ALONE_NS = ScaledClock.SILENCE_NS / 10 * 9;
 
   private static final long CONFIRM_NS = ScaledClock.SILENCE_NS / 6;
@@ -37,10 +37,10 @@ final class Leadership implements SharedLog.Term {
   private volatile long aloneUntilNs;
 
   /**
-   * Begins.
+   * Begins the leadership.
    *
-   * @param askedNs when the others were asked who have agreed to it
-   * @param lost told when an entry may not count any more
+   * @param askedNs when this member sent the claim that a majority has accepted
+   * @param lost notified when an entry may have failed to commit
    */
   Leadership(
       RaftNode node,
@@ -70,7 +70,7 @@ final class Leadership implements SharedLog.Term {
     unconfirmed.clear();
   }
 
-  /** Another member may lead from now on, so no command may leave this one. */
+  /** Another member may lead from now on, so no command may leave this member. */
   void resign() {
     end();
     aloneUntilNs = host.nowNs();
@@ -86,7 +86,7 @@ final class Leadership implements SharedLog.Term {
     return entries;
   }
 
-  /** A member that votes for another one has given it up before. */
+  /** A member gives up its leadership before it votes for another member. */
   @Override
   public boolean alone() {
     return (sole ? !over : host.nowNs() - aloneUntilNs < 0)
@@ -117,7 +117,7 @@ final class Leadership implements SharedLog.Term {
   }
 
   private void confirmed() {
-    if (!over && alone()) { // else a later answer may say so
+    if (!over && alone()) { // otherwise a later answer may confirm this leader
       var tasks = List.copyOf(unconfirmed);
       unconfirmed.clear();
       tasks.forEach(Runnable::run);
@@ -163,27 +163,27 @@ final class Leadership implements SharedLog.Term {
       return;
     }
     sending = true;
-    var together = new ArrayList<Pending>();
+    var batch = new ArrayList<Pending>();
     long bytes = 0;
-    while (!pending.isEmpty() && together.size() < TOGETHER && bytes < TOGETHER_BYTES) {
-      together.add(pending.peek());
+    while (!pending.isEmpty() && batch.size() < BATCH_ENTRIES && bytes < BATCH_BYTES) {
+      batch.add(pending.peek());
       bytes += pending.poll().entry().bytes().length;
     }
     node.replicate(
-            JournalStateMachine.append(number, together.stream().map(Pending::entry).toList()))
+            JournalStateMachine.append(number, batch.stream().map(Pending::entry).toList()))
         .whenComplete((answer, failure) -> {
           boolean counts = failure == null && Boolean.TRUE.equals(answer.getResult());
-          host.execute(() -> sent(together, counts));
+          host.execute(() -> sent(batch, counts));
         });
   }
 
-  private void sent(List<Pending> together, boolean counts) {
+  private void sent(List<Pending> batch, boolean counts) {
     sending = false;
     if (over) {
       return;
     }
     if (counts) {
-      together.forEach(each -> each.durable().run());
+      batch.forEach(each -> each.durable().run());
       send();
     } else {
       lost.run();

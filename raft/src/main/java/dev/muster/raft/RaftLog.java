@@ -34,10 +34,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One member of the masters' log, on MicroRaft. It begins once all members are there for the first
- * time: then each knows the folders of the others, and one that comes back with an empty disk is
- * told from the one that it was. The leader gives it the place of the former one, with all that
- * counts.
+ * One member of the masters' log, on MicroRaft. The log begins once all members have met for the
+ * first time. Each member then knows the folder ids of the other members, and recognizes a member
+ * that returns with an empty disk as a new member. The leader gives the new member the former
+ * member's place and all committed entries.
  */
 final class RaftLog implements SharedLog {
   private static final Logger LOG = LoggerFactory.getLogger(RaftLog.class);
@@ -84,15 +84,15 @@ final class RaftLog implements SharedLog {
   private volatile boolean founded;
   private List<RaftEndpoint> founders = List.of();
   private RaftNode node; // null before there is a log
-  private ScaledClock pace; // the node's
+  private ScaledClock pace; // the Raft node's clock
   private Leadership leadership; // null: does not lead
-  private long heardNs; // a leader, or may have before the last end
-  private int resignedTerm; // whose leader has asked this member to succeed it
+  private long heardNs; // when a leader was last heard, or may have been before a restart
+  private int resignedTerm; // the term whose leader has asked this member to succeed it
   private long greetings;
   private boolean claiming;
   private boolean changing;
   private boolean over;
-  private String told; // who leads; null: nothing was told
+  private String told; // the leader last named to the listener; null: none yet
   private byte[] toldNote = {};
 
   private RaftLog(
@@ -117,11 +117,12 @@ final class RaftLog implements SharedLog {
   }
 
   /**
-   * Takes up what the records have.
+   * Starts a member, which continues any log that the records hold.
    *
-   * @param own address, one of the members
-   * @param commitsPerSnapshot few: much is written again and again; many: a start reads more
-   * @throws IOException they are of other members, or cannot be read
+   * @param own this member's address, which is one of {@code members}
+   * @param commitsPerSnapshot a low value rewrites the state often; a high value makes a start read
+   *     more entries
+   * @throws IOException the records belong to other members, or cannot be read
    */
   static RaftLog start(
       Records records,
@@ -177,7 +178,7 @@ final class RaftLog implements SharedLog {
     greet();
   }
 
-  /** Until this member belongs to the log. */
+  /** Greets the other members until this member belongs to the log. */
   private void greet() {
     if (over || node != null && node.getEffectiveMembers().getMembers().contains(own)) {
       return;
@@ -228,7 +229,9 @@ final class RaftLog implements SharedLog {
     }
   }
 
-  /** A member of a log stays and answers; one without a log greets a while longer, then fails. */
+  /**
+   * A member of a log stays and answers; a member without a log greets a while longer, then fails.
+   */
   private void refuse(Hello hello) {
     var other = hello.from().address();
     if (node != null && hello.founders().isEmpty() && members.contains(other)) {
@@ -251,7 +254,7 @@ final class RaftLog implements SharedLog {
         REFUSAL_NS);
   }
 
-  /** The names of the lines that only one of the two has. */
+  /** The names of the lines that only one of the two texts has. */
   private static List<String> differences(String ours, String theirs) {
     var one = ours.lines().toList();
     var other = theirs.lines().toList();
@@ -269,7 +272,7 @@ final class RaftLog implements SharedLog {
 
   /**
    * Takes one step in replacing a master that lost its disk: removes the old member, or adds the
-   * new one. The next step follows the newcomer's next greeting.
+   * new member. The next step follows the newcomer's next greeting.
    */
   private void replace(Master newcomer) {
     var now = node.getCommittedMembers();
@@ -318,7 +321,9 @@ final class RaftLog implements SharedLog {
     node.start();
   }
 
-  /** Members that know each other by other folders are of another log. */
+  /**
+   * Returns the Raft group id. Members whose founders have other folder ids belong to another log.
+   */
   private String group() {
     var all = founders.stream().map(each -> (String) each.getId()).sorted().toList();
     return UUID.nameUUIDFromBytes(String.join(" ", all).getBytes(StandardCharsets.UTF_8))
@@ -376,8 +381,8 @@ final class RaftLog implements SharedLog {
         if (!over) {
           take(message);
         }
-      } catch (IOException strange) {
-        LOG.warn("ignored a message from another master: {}", strange.getMessage());
+      } catch (IOException malformed) {
+        LOG.warn("ignored a message from another master: {}", malformed.getMessage());
       }
     });
   }
@@ -468,7 +473,7 @@ final class RaftLog implements SharedLog {
     }
   }
 
-  /** Tells what has changed since the last look. */
+  /** Notifies the listener of changes since the last look. */
   private void look() {
     if (over || node == null) {
       return;
@@ -506,7 +511,7 @@ final class RaftLog implements SharedLog {
     }
   }
 
-  /** What counts is complete once an entry of this leader does. */
+  /** A leader knows all committed entries once an entry of its own term is committed. */
   private void claim() {
     claiming = true;
     long askedNs = host.nowNs();
@@ -534,7 +539,7 @@ final class RaftLog implements SharedLog {
     listener.leads(leadership);
   }
 
-  /** A start reads many, of which the last is told. */
+  /** A start replays many notes, and the listener gets only the last note. */
   private void noted() {
     host.execute(() -> {
       if (!over && !Arrays.equals(toldNote, entries.note())) {

@@ -12,9 +12,10 @@ public final class RaftLogs {
   private RaftLogs() {}
 
   /**
-   * The same on other records than a file's, for hosts in virtual time.
+   * Like {@link #open}, but on any records, for hosts in virtual time.
    *
-   * @param commitsPerSnapshot few: much is written again and again; many: a start reads more
+   * @param commitsPerSnapshot a low value rewrites the state often; a high value makes a start read
+   *     more entries
    */
   public static SharedLog on(
       Records records,
@@ -35,8 +36,8 @@ public final class RaftLogs {
   }
 
   /**
-   * Returns the entries in a file that no member has open. Those of one of several members may end
-   * with some that were never committed.
+   * Returns the entries in a file that no member has open. If the log has several members, the list
+   * may end with entries that were never committed.
    */
   public static List<byte[]> entries(Path file) throws IOException {
     try (var records = FileRecords.read(file)) {
@@ -47,14 +48,14 @@ public final class RaftLogs {
   }
 
   /**
-   * Goes on with what the file has, or begins once all members are there.
+   * Continues the log in the file, or begins a log once all members have met.
    *
    * @param file the log file, which this member alone uses
-   * @param own one of the members
-   * @param members addresses, the same for each
-   * @param terms on which all must agree, as lines of NAME=VALUE
+   * @param own this member's address, which is one of {@code members}
+   * @param members the addresses, which are the same for each member
+   * @param terms the settings on which all members must agree, as lines of NAME=VALUE
    * @param seed the seed for this member's random numbers
-   * @throws IOException the file is in use, cannot be written, or is of other members
+   * @throws IOException the file is in use, cannot be written, or belongs to other members
    */
   public static SharedLog open(
       Path file,

@@ -8,8 +8,8 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The end of a member that was asked to exit. It never leads again, so a successor need not wait
- * out its silence (Ongaro's thesis, section 3.10). Used by tasks of the host only.
+ * The end of a member that was asked to exit. The member never leads again, so a successor need not
+ * wait out its silence (Ongaro's thesis, section 3.10). Used by tasks of the host only.
  */
 final class Resignation {
   /** After this long an ordinary election is as fast. */

@@ -11,14 +11,14 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Time as MicroRaft sees it: it counts in whole seconds, which is slow for hosts of one network, so
- * its second is a fifth of ours. At its start the clock of a member that was there before says 0:
- * it may have heard a leader just then, and grants no vote before that leader's time is over.
+ * The clock of MicroRaft, which counts in whole seconds. That is slow for hosts of one network, so
+ * MicroRaft's second is a fifth of a real second. The clock of a restarted member starts at 0: the
+ * member may have heard a leader just before, and grants no vote until that leader's timeout.
  *
- * <p>Moments in which this member itself got no processor do not count: on a host that is
- * overloaded it would take its own pauses for the silence of others, and masters would change again
- * and again. Elections take longer there for the same reason. A sole member has no others, so its
- * clock does not tick.
+ * <p>Time in which this member got no CPU does not count. On an overloaded host the member would
+ * otherwise take its own pauses for the silence of its peers, and the leader would change again and
+ * again. Elections take longer there for the same reason. A sole member has no peers, so its clock
+ * needs no ticks.
  */
 final class ScaledClock extends Clock implements RaftNodeExecutor {
   private static final int FASTER = 5;
@@ -26,37 +26,37 @@ final class ScaledClock extends Clock implements RaftNodeExecutor {
   private static final int SOLE_PERIOD_SECONDS = 50;
   private static final int SILENCE_SECONDS = 6;
 
-  /** As MicroRaft counts. Shorter: on a busy host answers come after the next question. */
+  /** In MicroRaft's time. With less, a busy host's answers arrive after the next request. */
   private static final int ELECTION_MILLIS = 3_000;
 
-  private static final int APART_MILLIS = 1_500;
+  private static final int STAGGER_MILLIS = 1_500;
   private static final long NS_PER_MS = 1_000_000;
 
   private static final long TICK_NS = TimeUnit.MILLISECONDS.toNanos(100);
-  private static final long MOST_NS = 3 * TICK_NS / 2; // that counts between two ticks
+  private static final long TICK_NS_MAX = 3 * TICK_NS / 2; // the most that counts per tick
 
-  private static final long ENOUGH_NS = NS_PER_MS; // of a delay, that it is over
+  private static final long DELAY_NS_MIN = NS_PER_MS; // a delay with less than this left is over
 
-  private static final int PATIENCE = 3; // of a leader
+  private static final int PATIENCE = 3; // how many times slower a leader's clock runs
 
   private static final double SLOWEST = 20;
-  private static final double FADES = 0.9; // each tick
+  private static final double FADES = 0.9; // the share of the slowness that remains after a tick
 
-  /** Others may lead once a leader was not heard for so long. */
+  /** Other members may lead once a leader was not heard for so long. */
   static final long SILENCE_NS = TimeUnit.SECONDS.toNanos(SILENCE_SECONDS) / FASTER;
 
   private final SharedLog.Host host;
   private final boolean sole;
   private int patience = 1;
-  private double slowness = 1; // of this member, lately
+  private double slowness = 1; // how many times too long the recent ticks took
   private long countedNs;
   private long tickedNs;
-  private List<Runnable> together; // null: each on its own
+  private List<Runnable> together; // the tasks of a batch; null: each task runs on its own
 
   /**
-   * Begins now.
+   * Starts the clock.
    *
-   * @param former whether the member was there before
+   * @param former whether the member was restarted
    * @param sole whether it is the only member
    */
   ScaledClock(SharedLog.Host host, boolean former, boolean sole) {
@@ -79,12 +79,12 @@ final class ScaledClock extends Clock implements RaftNodeExecutor {
 
   private long count() {
     long passedNs = host.nowNs() - tickedNs;
-    return countedNs + (sole ? passedNs : Math.min(MOST_NS, passedNs)) / patience;
+    return countedNs + (sole ? passedNs : Math.min(TICK_NS_MAX, passedNs)) / patience;
   }
 
   /**
-   * A leader gives up when most others are silent. Its time goes slower for that: they may be busy,
-   * and what they have not confirmed does not count meanwhile.
+   * A leader steps down when a majority is silent. Its clock runs slower because the followers may
+   * only be busy, and no entry commits without them meanwhile.
    *
    * @param now whether this member leads
    */
@@ -109,7 +109,7 @@ final class ScaledClock extends Clock implements RaftNodeExecutor {
         .setLeaderHeartbeatTimeoutSecs(sole ? SOLE_PERIOD_SECONDS : SILENCE_SECONDS)
         .setRaftNodeReportPublishPeriodSecs(
             sole ? SOLE_PERIOD_SECONDS : RaftConfig.DEFAULT_RAFT_NODE_REPORT_PUBLISH_PERIOD_SECS)
-        .setLeaderElectionTimeoutMillis(ELECTION_MILLIS + place * APART_MILLIS)
+        .setLeaderElectionTimeoutMillis(ELECTION_MILLIS + place * STAGGER_MILLIS)
         .setAppendEntriesRequestBatchSize(64)
         .setCommitCountToTakeSnapshot(commitsPerSnapshot)
         .setMaxPendingLogEntryCount(1_000)
@@ -130,7 +130,9 @@ final class ScaledClock extends Clock implements RaftNodeExecutor {
     execute(task);
   }
 
-  /** What is to be executed by this is one task of the host. Within another one. */
+  /**
+   * Runs all tasks that {@code many} submits as one task of the host. Call it within a host's task.
+   */
   void together(Runnable many) {
     var tasks = new ArrayList<Runnable>();
     together = tasks;
@@ -149,9 +151,11 @@ final class ScaledClock extends Clock implements RaftNodeExecutor {
     }
   }
 
-  /** Step by step: a host that was slow when an election began may not be any more. */
+  /**
+   * Waits in ticks, since a host that was slow when an election began may have become fast again.
+   */
   private void scheduleSlowly(Runnable task, long leftNs) {
-    if (leftNs < ENOUGH_NS) {
+    if (leftNs < DELAY_NS_MIN) {
       task.run();
       return;
     }

@@ -8,40 +8,40 @@ import java.util.concurrent.CompletionStage;
  * a majority has it on disk, and the leader has all committed entries.
  */
 public interface SharedLog {
-  /** What surrounds a member, so that it can live in virtual time. */
+  /** A member's clock, thread and network, which a simulation can replace. */
   interface Host {
-    /** Monotonic. */
+    /** Returns the time of a monotonic clock. */
     long nowNs();
 
-    /** Runs tasks one after the other in this order, never within this call. Any thread. */
+    /** Runs tasks one after the other in this order, never within this call. Thread-safe. */
     void execute(Runnable task);
 
-    /** The same, later. */
+    /** Like {@link #execute}, but after a delay. */
     void schedule(Runnable task, long delayNs);
 
-    /** To another member: may be lost, late or come twice. Does not block. */
+    /** Sends a message to another member, without blocking. It may be lost, late or duplicated. */
     void send(String address, byte[] message);
   }
 
-  /** Told of each change by a task of the host. */
+  /** Is notified of each change, in a task of the host. */
   interface Listener {
     /** This member leads from now on. */
     void leads(Term term);
 
     /**
-     * It does not, or not any more: entries of its term that are not durable yet may never be.
+     * This member does not lead. Entries of its term that are not durable yet may be lost.
      *
-     * @param leader address of who does; empty: not known
+     * @param leader the leader's address; empty if it is not known
      */
     void follows(String leader);
 
     /** Receives the new value that is replicated with the journal, on leader and followers. */
     default void noted(byte[] note) {}
 
-    /** This member can take no part; the sentence says why and what helps. */
+    /** This member cannot take part; the reason names the cause and the remedy. */
     void failed(String reason);
 
-    /** The others have given this member's place to another one. */
+    /** The other members have given this member's place to a new member. */
     default void replaced(String reason) {
       failed(reason);
     }
@@ -52,53 +52,59 @@ public interface SharedLog {
     /** Returns the term's number: 1 for the run's first leader, and larger than any before. */
     long number();
 
-    /** All that counted when it began, oldest first; from the newest that begins on. */
+    /**
+     * Returns the entries that were committed when the term began, oldest first, from the newest
+     * entry that begins the journal.
+     */
     List<byte[]> entries();
 
     /**
-     * Appends; any thread.
+     * Appends an entry. Thread-safe.
      *
-     * @param begins no entry before it is needed
-     * @param durable run once it counts; in the order of the appends
+     * @param begins whether the journal begins with this entry, so that no earlier entry is needed
+     * @param durable runs once the entry is committed, in the order of the appends
      */
     void append(byte[] entry, boolean begins, Runnable durable);
 
-    /** What all members knew beside the journal when it began; empty: nothing yet. */
+    /** Returns the note that was replicated with the journal when the term began; empty if none. */
     byte[] note();
 
     /**
-     * Replaces that for all of them, at once or when they come back; any thread.
+     * Replaces the note on all members, at once or when they return. Thread-safe.
      *
      * @param note not empty
      */
     void note(byte[] note);
 
-    /** Whether no other member can lead yet: what must not be said twice is said only then. */
+    /** Returns whether no other member can lead yet. Only then may a leader send commands. */
     boolean alone();
 
-    /** Runs it by a task of the host once that was confirmed anew; never, if another one leads. */
+    /**
+     * Runs the task on the host once a majority has confirmed this leader again; never, if another
+     * member leads.
+     */
     void whenConfirmed(Runnable task);
   }
 
   /** Returns the committed entries that this member knows of, as in {@link Term#entries}. */
   CompletionStage<List<byte[]>> entries();
 
-  /** Whether all members have met, now or before this one's last start. Any thread. */
+  /** Whether all members have met, now or before this member's last start. Thread-safe. */
   default boolean isFounded() {
     return true;
   }
 
-  /** Takes what {@link Host#send} of another member was given. Any thread. */
+  /** Takes a message that another member has passed to {@link Host#send}. Thread-safe. */
   void received(byte[] message);
 
   /**
-   * Prepares this member's exit: it never leads again, and if it leads now, another one takes over
-   * without waiting for its silence. Any thread.
+   * Prepares this member's exit: the member never leads again, and if it leads now, another member
+   * takes over without waiting for a timeout. Thread-safe.
    *
-   * @return complete once another one leads, or after a short time
+   * @return a stage that completes once another member leads, or after a short time
    */
   CompletionStage<Void> resign();
 
-  /** Ends it; the file is free once the stage is complete. Any thread. */
+  /** Ends this member; the file is free once the stage is complete. Thread-safe. */
   CompletionStage<Void> close();
 }

@@ -32,7 +32,7 @@ final class MastersWorld {
     private long busyUntilNs = nowNs;
     private SharedLog.Term term;
     private String leader = "";
-    private long note = -1; // the newest that it was told; -1: none
+    private long note = -1; // the newest note that this member has received; -1: none
 
     Member(String name) {
       this.name = name;
@@ -84,7 +84,7 @@ final class MastersWorld {
         try {
           task.run();
         } catch (MemoryRecords.PowerLostError lost) {
-          // whatever it was about to do
+          // the rest of the task is lost with the power
         }
       }
     }
@@ -230,7 +230,7 @@ final class MastersWorld {
     return entry.startsWith("begin");
   }
 
-  /** What was durable is there, in order; what was on its way may be. */
+  /** Every durable entry is there, in order; entries that were in flight may be there. */
   private void requireAllThatCount(List<String> kept) {
     int from = kept.isEmpty() ? 0 : Math.max(0, counts.indexOf(kept.getFirst()));
     boolean begunAnew =
@@ -307,7 +307,7 @@ final class MastersWorld {
     apart = List.of(name);
   }
 
-  /** How long that took, ms. */
+  /** Lets time pass until a master leads, and returns how many milliseconds that took. */
   long passUntilSomebodyLeads() {
     long beganNs = nowNs;
     while (newestTerm == 0) {
@@ -316,7 +316,7 @@ final class MastersWorld {
     return (nowNs - beganNs) / MS;
   }
 
-  /** Who thinks that he leads; the former one may not know better. */
+  /** Returns the newest master that believes it leads; a former leader may believe so too. */
   String newestLeader() {
     return members.values().stream()
         .filter(member -> member.term != null && member.term.number() == newestTerm)
@@ -325,7 +325,7 @@ final class MastersWorld {
         .name;
   }
 
-  /** It is there again a second later. */
+  /** Ends a master, which starts again a second later. */
   void restart(String name) {
     members.get(name).powerOff(1_000 * MS);
   }
@@ -370,7 +370,7 @@ final class MastersWorld {
     return entry.length == 0 ? -1 : Long.parseLong(text(entry).replaceAll("[a-z]", ""));
   }
 
-  /** Lets time pass until another one leads than did. */
+  /** Lets time pass until another master leads. */
   long untilAnotherLeads(long most) {
     long before = newestTerm;
     long ms = 0;
@@ -380,7 +380,7 @@ final class MastersWorld {
     return ms;
   }
 
-  /** On whom all agree. */
+  /** Returns the leader on which all masters agree. */
   String leader() {
     var names = members.values().stream().map(member -> member.leader).distinct().toList();
     assertThat(names).as("who leads").hasSize(1).doesNotContain("");
@@ -396,7 +396,7 @@ final class MastersWorld {
     return acknowledged;
   }
 
-  /** How many entries were written before the note that all masters know, or a newer one. */
+  /** How many entries were written before the note that all masters know, or a newer note. */
   long noteOfAll() {
     return members.values().stream().mapToLong(member -> member.note).min().orElse(-1);
   }

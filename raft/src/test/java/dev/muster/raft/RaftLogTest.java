@@ -15,7 +15,7 @@ import org.junit.jupiter.api.io.TempDir;
 class RaftLogTest {
   private static final int HISTORIES = Integer.getInteger("muster.masters.histories", 30);
 
-  /** The line of a failure has the seed. */
+  /** The message of a failure names the seed. */
   @Test
   void givenAnyFaults_whenTheyEnd_thenNothingThatCountedIsLostAndTheMastersGoOn() {
     long first = Long.getLong("muster.masters.seed", 0);
@@ -83,7 +83,7 @@ class RaftLogTest {
     assertThat(all.getLast()).as("worst of %s", all).isLessThan(1_000);
   }
 
-  /** Also those who came with an empty disk take part as the others do. */
+  /** Masters that came with an empty disk take part like all other masters. */
   @Test
   void givenHostsThatAreLostOneAfterTheOther_thenAnotherLeadsSoonEachTime() {
     var all = new ArrayList<Long>();
@@ -101,7 +101,7 @@ class RaftLogTest {
     assertThat(all.getLast()).as("worst of %s", all).isLessThan(3_000);
   }
 
-  /** Until then another loss would leave one disk with all that counts. */
+  /** Until then another loss would leave one disk with all committed entries. */
   @Test
   void givenALongLog_whenAHostComesBackWithoutItsDisk_thenItSoonHasAll() {
     for (long seed = 0; seed < 5; seed++) {
@@ -115,7 +115,8 @@ class RaftLogTest {
   }
 
   /**
-   * It goes on asking for votes in one term after the other, and comes back without the entries.
+   * The master keeps asking for votes in one term after the other, and comes back without the
+   * entries.
    */
   @Test
   void givenAMemberThatWasCutOffInAnElection_whenItIsNeededForTheNext_thenSomebodyLeads() {
@@ -128,7 +129,7 @@ class RaftLogTest {
         world.pass(electedMs - before);
         world.cutOff(first);
         world.pass(15_000);
-        if (world.acknowledged() > 0) { // else they have not all met
+        if (world.acknowledged() > 0) { // otherwise the masters have not all met
           world.restart(first); // it knows its term still
           world.losePowerOfLeader();
           world.cutOff("");
@@ -139,7 +140,10 @@ class RaftLogTest {
     }
   }
 
-  /** It was a learner when it wrote who it is, and lost its power before it wrote that again. */
+  /**
+   * The master was a learner when it stored its identity, and lost its power before it stored that
+   * again.
+   */
   @Test
   void givenASnapshotInWhichAMemberVotes_whenItStarts_thenItDoes() throws Exception {
     var own = new Master("a:1", 7);

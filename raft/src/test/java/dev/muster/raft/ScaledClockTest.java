@@ -10,7 +10,7 @@ import org.junit.jupiter.api.Test;
 
 class ScaledClockTest {
   private static final long MS = TimeUnit.MILLISECONDS.toNanos(1);
-  private static final long ELECTION_MILLIS = 6_000; // of MicroRaft: 1,200 of ours
+  private static final long ELECTION_MILLIS = 6_000; // in MicroRaft's time; 1,200 ms in real time
 
   private final Clock host = new Clock();
   private final ScaledClock pace = new ScaledClock(host, false, false);
@@ -27,7 +27,7 @@ class ScaledClockTest {
     assertThat(ranNs).isEqualTo(1_200 * MS);
   }
 
-  /** It stood still once, and is as quick as before. */
+  /** The host has stalled once, and is as fast as before. */
   @Test
   void givenAHostThatStoodStill_whenAnElectionWaits_thenNotForAllTheTimeOfASlowOne() {
     host.runs(1_000 * MS);
@@ -49,7 +49,7 @@ class ScaledClockTest {
     assertThat(ranNs - 51 * 500 * MS).isBetween(4 * 1_200 * MS, 6 * 1_200 * MS);
   }
 
-  /** What is due while it stands still comes right after. */
+  /** Tasks that are due during a stall run right after it. */
   private static final class Clock implements SharedLog.Host {
     private record Timer(Runnable task, long atNs) {}
 
