@@ -7,12 +7,13 @@ import java.util.List;
 import java.util.TreeMap;
 
 /**
- * Training never goes behind the newest sound state unasked, and never to step 0 while a checkpoint
- * exists, even a damaged one. A state after the start of a later group has been given up before.
+ * Training never resumes from before the newest sound state unasked, and never to step 0 while a
+ * checkpoint exists, even a damaged checkpoint. A state after the start of a later group was rolled
+ * back by that group.
  */
 final class NewestStateKept extends Invariant {
   private final TreeMap<Long, Long> starts = new TreeMap<>(); // by generation
-  private final TreeMap<Long, Long> rolledBack = new TreeMap<>(); // sound steps, likewise
+  private final TreeMap<Long, Long> rolledBack = new TreeMap<>(); // sound step by generation
   private long newestGeneration;
 
   /** An anomaly asks for a rollback, which gives up the states after its sound step. */

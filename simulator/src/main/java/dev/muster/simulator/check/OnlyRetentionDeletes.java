@@ -6,7 +6,7 @@ import java.util.List;
 
 /**
  * A checkpoint disappears only if as many successors stay as the user has asked for, one of which
- * is intact, and if its step is not one of those that stay for good.
+ * is intact, and if its step is not kept permanently.
  */
 final class OnlyRetentionDeletes extends Invariant {
   private final JobSpec.Checkpoint settings;

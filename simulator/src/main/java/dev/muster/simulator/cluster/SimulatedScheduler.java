@@ -23,11 +23,11 @@ public final class SimulatedScheduler {
   private static final long GRACE_NS = 10_000_000_000L;
 
   /**
-   * What a drill says of it.
+   * A drill's settings for the scheduler.
    *
    * @param cap most requests at a time; 0: there is no scheduler
-   * @param waitNs from a request to its node
-   * @param spareWaitNs from the release of a held request to its node
+   * @param waitNs the time from a request to its node
+   * @param spareWaitNs the time from the release of a held request to its node
    */
   public record Queue(int cap, int spares, long waitNs, long spareWaitNs) {}
 
@@ -59,7 +59,7 @@ public final class SimulatedScheduler {
     return allocated.contains(node);
   }
 
-  /** Returns what each new leader hears. */
+  /** Returns the first event of each new leader. */
   public JobEvent ready() {
     var policy = new ReplacementPolicy(queue.cap, queue.spares, GRACE_NS);
     return new JobEvent.SchedulerReady(policy, false);
@@ -101,7 +101,7 @@ public final class SimulatedScheduler {
       }
       case SchedulerOrder.Release release -> enqueue(requests.get(release.id()), queue.spareWaitNs);
       case SchedulerOrder.Cancel cancel -> cancel(requests.remove(cancel.id()));
-      case SchedulerOrder.KeepOff _, SchedulerOrder.GiveBack _ -> {} // it is away until repaired
+      case SchedulerOrder.KeepOff _, SchedulerOrder.GiveBack _ -> {} // away until repaired
     }
     return "";
   }

@@ -10,7 +10,7 @@ import java.util.List;
 
 /**
  * The saved states that a group can load for certain, as the world knows them. A state that needs a
- * fetch is left out, because a link may fail, and so is one of which any copy is damaged.
+ * fetch is left out, because a link may fail, and so is a state of which any copy is damaged.
  */
 final class SoundStates {
   private SoundStates() {}

@@ -7,7 +7,7 @@ import java.util.Map;
 /**
  * Clients that share islands of devices: what they compute, what fails, and what is expected.
  *
- * @param horizonNs how long the clients go on
+ * @param horizonNs how long the clients run
  * @param islands by name
  */
 public record GangDrill(
@@ -34,21 +34,21 @@ public record GangDrill(
   /**
    * A client that has its program computed again and again.
    *
-   * @param ahead how many of them it has submitted that are not over
-   * @param programs after how many it stops, if the time is not over before
+   * @param ahead how many unfinished programs the client may have submitted
+   * @param programs the number of programs after which the client stops, unless the time ends first
    * @param computeNs the compute time of each stage
    */
   public record Client(
       String name, int share, int ahead, long programs, Program program, List<Long> computeNs) {}
 
   /**
-   * What messages and hosts take.
+   * The time that messages and hosts take.
    *
    * @param sendNs the sender's time per message
    * @param receiveNs the receiver's time per message
-   * @param prepareNs until a host has memory and code for a gang
-   * @param transferNs until results are on the devices of another stage
-   * @param noticeNs until the scheduler knows that a host is gone
+   * @param prepareNs the time until a host has memory and code for a gang
+   * @param transferNs the time until results are on the devices of another stage
+   * @param noticeNs the time until the scheduler knows that a host is gone
    */
   public record Costs(
       long sendNs, long receiveNs, long prepareNs, long transferNs, long noticeNs) {}
@@ -57,12 +57,12 @@ public record GangDrill(
   public record HostDown(long atNs, String island, int host) {}
 
   /**
-   * What has to come out; that nothing waits for ever and all devices keep one order is always
-   * expected.
+   * The expected results. Every drill also expects that nothing waits forever, and that all devices
+   * keep one order.
    *
    * @param computing the minimum share of all devices' time that is spent computing
-   * @param sharesWithin how far a client's part of the time may be off, as a share of it; below 0:
-   *     any
+   * @param sharesWithin how far a client's share of the time may be off, relative to that share;
+   *     below 0: any
    */
   public record Expect(double computing, double sharesWithin) {}
 

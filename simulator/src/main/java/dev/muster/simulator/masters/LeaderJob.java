@@ -23,10 +23,10 @@ import dev.muster.worker.actor.Journal;
 import dev.muster.worker.actor.Transport;
 import java.util.ArrayList;
 
-/** The production job core at one master, while that leads. */
+/** The production job core at one master, while that master leads. */
 final class LeaderJob {
-  /** Few, so that a drill of minutes sees some. */
-  private static final int ENTRIES_PER_BALANCE = 300;
+  /** Few entries between two state snapshots, so that a drill of minutes compacts the journal. */
+  private static final int ENTRIES_PER_SNAPSHOT = 300;
 
   private final World world;
   private final SharedMasters masters;
@@ -46,17 +46,17 @@ final class LeaderJob {
     return process.machine();
   }
 
-  /** The newest in which this master led. */
+  /** Returns the newest term in which this master led. */
   long term() {
     return term;
   }
 
-  /** Null: this master does not lead. */
+  /** Returns the core's host; null if this master does not lead. */
   Host<JobEvent> host() {
     return host;
   }
 
-  /** Brings the core to where the log ends. */
+  /** Starts the core, and replays the log into it. */
   LeaderInbox.Place start(SharedLog.Term of) {
     var journal = new TermJournal(of);
     var entries = new ArrayList<Object>();
@@ -68,16 +68,16 @@ final class LeaderJob {
     resumed
         .different()
         .forEach(entry -> masters.violated("a replay decided otherwise: entry=" + entry));
-    var balanced =
+    var compacting =
         new PacedRegistrations(
-            new CompactingJob(resumed.core(), config, entries.size(), ENTRIES_PER_BALANCE));
+            new CompactingJob(resumed.core(), config, entries.size(), ENTRIES_PER_SNAPSHOT));
     var links = new LeaderFence(of, this::send);
     term = of.number();
     host =
         masters
             .cluster()
             .hosts()
-            .host(id, new Ported(balanced, links, journal), this::noMessage, this::perform);
+            .host(id, new Ported(compacting, links, journal), this::noMessage, this::perform);
     host.heard(note -> masters.cluster().listener().noted(world.nowNs(), note));
     long aheadNs = entries.isEmpty() ? 0 : resumed.lastNs() - host.clockNs();
     host.clock(aheadNs, process.rate());
@@ -89,7 +89,7 @@ final class LeaderJob {
     return new Here(host);
   }
 
-  /** A run folder may have the newest step, or nothing of it. */
+  /** A run folder may have the newest step, or no step at all. */
   private long witnessed() {
     boolean told = CounterRandom.mix(world.seed(), "witnessed", term, 0) < 0;
     return told ? masters.cluster().committed() : 0;
@@ -155,7 +155,7 @@ final class LeaderJob {
     }
   }
 
-  /** What the core sends and writes goes to the links and the log of its master. */
+  /** The core's messages and journal entries go to the links and the log of its master. */
   private final class Ported implements Core<JobEvent> {
     private final Core<JobEvent> core;
     private final Transport links;

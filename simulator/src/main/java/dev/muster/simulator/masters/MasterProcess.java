@@ -21,8 +21,8 @@ import java.util.Queue;
 import java.util.Random;
 
 /**
- * One life of a master: the production log on MicroRaft, and what follows it ({@link
- * LeaderTracker}). Its threads, clock, disk and links are the world's.
+ * One life of a master: the production log on MicroRaft, and its {@link LeaderTracker}. Its
+ * threads, clock, disk and links are the world's.
  */
 final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLinks {
   private static final long CLOSED_NS = 1_000_000; // until the other end of a closed link knows
@@ -30,26 +30,26 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
   private static final long SEND_NS = 10_000;
   private static final long LOOK_NS = 400_000_000;
   private static final int[] COMMITS_PER_SNAPSHOT = {20, 200, 5_000};
-  private static final double DRIFT = 0.01; // of a clock, at most
+  private static final double DRIFT = 0.01; // the largest drift of a clock
 
   private final World world;
   private final SharedMasters masters;
   private final MasterMachine machine;
   private final long draws;
-  private final double rate; // of its clock
+  private final double rate; // the speed of this master's clock
   private final long bootedNs;
   private final SimulatedThread logs;
   private final SimulatedThread changes;
   private final SimulatedThread sends;
   private final Queue<Runnable> missed = new ArrayDeque<>();
-  private final Map<NodeId, Connection> links = new HashMap<>(); // by what registered on them
+  private final Map<NodeId, Connection> links = new HashMap<>(); // by the registered node
   private final LeaderTracker who;
   private final LeaderJob job;
   private SharedLog log;
   private boolean alive = true;
   private boolean paused;
-  private double slowness = 1; // of its disk
-  private int flushesLeft = -1; // until it is killed; below 0: it is not
+  private double slowness = 1; // how many times slower the disk is
+  private int flushesLeft = -1; // flushes until the process is killed; below 0: no kill
   private long backAfterNs;
 
   MasterProcess(World world, SharedMasters masters, MasterMachine machine) {
@@ -80,11 +80,11 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
     } catch (IOException unreadable) {
       throw new IllegalStateException(unreadable);
     } catch (MemoryRecords.PowerLostError lost) {
-      // another start comes
+      // the machine starts another process
     }
   }
 
-  /** Again and again, as {@code RunningMaster} does. */
+  /** Checks the leader periodically, as {@code RunningMaster} does. */
   private void look(LeaderlessTimeout leaderless) {
     if (leaderless.isTooLong(nowNs(), !who.leader().isEmpty())) {
       who.sendAway();
@@ -102,7 +102,7 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
     return rate;
   }
 
-  /** Does it now, or once the process goes on; never after its end. */
+  /** Runs the task now, or once the process continues; never after its end. */
   void run(Runnable task) {
     if (alive && paused) {
       missed.add(task);
@@ -110,7 +110,7 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
       try {
         task.run();
       } catch (MemoryRecords.PowerLostError lost) {
-        // whatever it was about to do
+        // the rest of the task is lost with the process
       }
     }
   }
@@ -119,7 +119,7 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
     return paused;
   }
 
-  // ---- what the world does to it
+  // ---- faults that the world injects
 
   void pause() {
     paused = true;
@@ -138,7 +138,7 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
     slowness = factor;
   }
 
-  /** At one of the next flushes, before or after it. */
+  /** Kills the process just before or after one of its next flushes. */
   void killWriting(int draw, long forNs) {
     flushesLeft = draw % 4;
     backAfterNs = forNs;
@@ -170,7 +170,7 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
 
   @Override
   public long nowNs() {
-    return (long) ((world.nowNs() - bootedNs) * rate) + (draws >> 2); // it begins anywhere
+    return (long) ((world.nowNs() - bootedNs) * rate) + (draws >> 2); // a random origin
   }
 
   @Override
@@ -188,7 +188,7 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
     world.after(logs.leftNs(), () -> run(() -> masters.carry(machine, to, message)));
   }
 
-  /** Lost unless the agent has a link here. */
+  /** The message is lost unless the agent has a link here. */
   @Override
   public void send(PeerId to, Message message) {
     sends.busy(SEND_NS);
@@ -200,7 +200,7 @@ final class MasterProcess implements SharedLog.Host, SharedLog.Listener, NodeLin
     });
   }
 
-  /** Another master says something. */
+  /** A message of another master arrives. */
   void heard(byte[] message) {
     run(() -> {
       if (log != null) {

@@ -37,7 +37,7 @@ public final class SharedMasters implements Masters {
   private final List<MasterMachine> machines;
   private final TreeMap<PeerId, AgentLink> links = new TreeMap<>();
   private LeaderJob leading; // the newest leader's job; null: no leader
-  private Result result; // null while the job goes on
+  private Result result; // null while the job runs
 
   /** Made by {@link Masters.Way}. */
   public SharedMasters(
@@ -62,7 +62,7 @@ public final class SharedMasters implements Masters {
     return places.onNodes() ? PeerId.agent(new NodeId("n" + index)) : new PeerId("host-" + index);
   }
 
-  // ---- what they are made of
+  // ---- the masters' surroundings
 
   Cluster cluster() {
     return cluster;
@@ -100,7 +100,7 @@ public final class SharedMasters implements Masters {
     links.get(up ? from : to).arrived(up, message);
   }
 
-  /** From one master to another; lost when nothing passes. */
+  /** Carries a message from one master to another; it is lost if the network is cut. */
   void carry(MasterMachine from, String to, byte[] message) {
     var target = machines.get(addresses.indexOf(to));
     if (network.passes(from.place(), target.place())) {
@@ -114,7 +114,7 @@ public final class SharedMasters implements Masters {
     }
   }
 
-  /** An agent has closed its link; the master hears of it when something passes. */
+  /** An agent has closed its link; the master learns of that once the network lets packets pass. */
   void closed(Connection link, String reason) {
     world.after(
         RETRANSMIT_NS,
@@ -159,7 +159,7 @@ public final class SharedMasters implements Masters {
     passesAgain();
   }
 
-  // ---- what they tell
+  // ---- reports to the oracles
 
   void leads(MasterMachine machine, SharedLog.Term term) {
     cluster.listener().leads(world.nowNs(), machine.index(), term.number(), term.entries());
@@ -282,7 +282,7 @@ public final class SharedMasters implements Masters {
     return true;
   }
 
-  /** At most one has no log at a time: what most disks have must survive. */
+  /** At most one master lacks its log at a time, since a majority's entries must survive. */
   @Override
   public boolean losePower(int which, boolean diskToo, long forNs) {
     var machine = pick(which);

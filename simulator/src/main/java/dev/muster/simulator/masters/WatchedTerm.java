@@ -3,7 +3,7 @@ package dev.muster.simulator.masters;
 import dev.muster.raft.SharedLog;
 import java.util.List;
 
-/** A term whose entries the world hears of once they count. */
+/** A term that reports each entry to the world once the entry is committed. */
 record WatchedTerm(SharedLog.Term term, SharedMasters masters, MasterMachine machine)
     implements SharedLog.Term {
   WatchedTerm {
