@@ -17,8 +17,9 @@ import java.util.Map;
 /**
  * The pods that keep a run's new pods off a node. No scheduler places them.
  *
- * @param controller the name of the empty ConfigMap that stands as their controller. {@code kubectl
- *     drain} refuses a pod without one, and a Job releases each pod that it has not created.
+ * @param controller the name of the empty ConfigMap that acts as their controller. {@code kubectl
+ *     drain} refuses a pod without a controller, and a Job releases each pod that it has not
+ *     created.
  */
 record Blockers(KubernetesClient client, List<String> names, String controller) {
   private List<Pod> existing() throws IOException {
@@ -32,7 +33,7 @@ record Blockers(KubernetesClient client, List<String> names, String controller) 
     return pods;
   }
 
-  /** Has Kubernetes delete them with the Job, even if no leader is left to do that. */
+  /** Has Kubernetes delete the blockers with the Job, even if no leader is left to do that. */
   void endWith(Job job) throws IOException {
     var owner = own(client.configMaps().withName(controller), job, false);
     for (var pod : existing()) {

@@ -14,7 +14,7 @@ record Kueue(KubernetesClient client) {
   private static final String WORKLOADS =
       "/apis/kueue.x-k8s.io/v1beta2/namespaces/%s/workloads?labelSelector=%sjob-uid%%3D%s";
 
-  /** Kueue marks the pod template of each Job that it starts, also of one without a queue. */
+  /** Kueue marks the pod template of each Job that it starts, also of a Job without a queue. */
   static boolean manages(Job job) {
     var pods = job.getSpec().getTemplate().getMetadata();
     return job.getMetadata().getLabels().containsKey(PREFIX + "queue-name")
@@ -24,7 +24,8 @@ record Kueue(KubernetesClient client) {
 
   /**
    * Refuses a Job that Kueue would suspend at a change of its size. The annotation does not tell,
-   * because a Kueue without elastic jobs ignores it. One with them adds a scheduling gate.
+   * because a Kueue without elastic jobs ignores it. A Kueue with elastic jobs adds a scheduling
+   * gate.
    */
   static void requireResizable(Job job) throws IOException {
     var gates = job.getSpec().getTemplate().getSpec().getSchedulingGates();
@@ -40,8 +41,8 @@ record Kueue(KubernetesClient client) {
 
   /** Returns why the Job's newest size is not admitted. */
   Delay delay(Job job) throws IOException {
-    var of = job.getMetadata();
-    var text = call(() -> client.raw(WORKLOADS.formatted(of.getNamespace(), PREFIX, of.getUid())));
+    var metadata = job.getMetadata();
+    var text = call(() -> client.raw(WORKLOADS.formatted(metadata.getNamespace(), PREFIX, metadata.getUid())));
     if (text == null) {
       return Delay.NONE;
     }
