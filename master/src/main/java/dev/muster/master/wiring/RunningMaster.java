@@ -343,7 +343,7 @@ public final class RunningMaster {
     }
     who.sayWhoLeads();
     if (warmUp.isDue(nowNs, led && !who.here())) {
-      log.entries().thenAcceptAsync(warmUp::rehearse, warmUps);
+      log.entries().thenAcceptAsync(warmUp::replay, warmUps);
     }
     boolean settled = links.isEmpty() && who.here() && nowNs - startedNs > ROUND_START.toNanos();
     isolation

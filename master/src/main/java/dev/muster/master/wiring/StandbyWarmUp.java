@@ -7,7 +7,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Rehearses to lead while another master does: reads the journal as a new leader would, and throws
+ * Warms up a standby while another master leads: reads the journal as a new leader would, and throws
  * the result away. A JVM that reads it for the first time takes most of a second, in which no
  * master decides. One thread decides, any may read.
  */
@@ -29,7 +29,7 @@ final class StandbyWarmUp {
    * Looks again.
    *
    * @param led another master leads
-   * @return whether it is time for a rehearsal: soon at first, when the journal is short, then less
+   * @return whether it is time for a warm-up: soon at first, when the journal is short, then less
    *     and less often
    */
   boolean isDue(long nowNs, boolean led) {
@@ -46,7 +46,7 @@ final class StandbyWarmUp {
     return true;
   }
 
-  void rehearse(List<byte[]> entries) {
+  void replay(List<byte[]> entries) {
     try {
       var reading = new JobJournalReplay(config);
       var codec = new JobCodec();
