@@ -13,7 +13,7 @@ from torch import nn
 PLAIN = ctypes.CDLL("libgpuemulator.so")
 INVALID_USAGE, REMOTE_ERROR, IN_PROGRESS = 5, 6, 7
 RANKS = 3
-BLOCKED_SECONDS = 0.3  # how long something has to stay blocked; on a slow machine it only stays so longer
+BLOCKED_SECONDS = 0.3  # how long a call has to stay blocked; on a slow machine it only stays blocked longer
 
 
 def trained(device):
@@ -117,11 +117,11 @@ def collectives(group, rank):
 
 @pytest.fixture
 def groups():
-    """One for each rank, connected by collectives whose results are checked."""
+    """A group for each rank, connected by collectives whose results are checked."""
     store = dist.HashStore()
 
     def connected(rank):
-        group = dist.ProcessGroupNCCL(store, rank, RANKS, dist.ProcessGroupNCCL.Options())  # may wait for the others
+        group = dist.ProcessGroupNCCL(store, rank, RANKS, dist.ProcessGroupNCCL.Options())  # may wait for the other ranks
         collectives(group, rank)
         return group
 
