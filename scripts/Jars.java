@@ -14,20 +14,20 @@ import java.util.zip.ZipFile;
 import java.util.zip.ZipOutputStream;
 
 /**
- * Writes jars for an archive: {@code java Jars.java FOLDER JAR...}. Their files are not compressed,
- * since that one packs all of them better than each jar its own. The manifest of the command's jar
- * points to libraries beside it, and to Muster's modules in the installation's Maven repository.
+ * Writes jars for an archive: {@code java Jars.java FOLDER JAR...}. The jars are not compressed,
+ * since the archive compresses them better together. The manifest of the command's jar points to
+ * the libraries in its folder, and to Muster's modules in the installation's Maven repository.
  */
 final class Jars {
   private static final String MANIFEST = "META-INF/MANIFEST.MF";
 
-  /** Muster calls only two of CUDA's libraries, and the rest would be a tenth of the archive. */
+  /** Muster calls only two of CUDA's libraries; the others would be a tenth of the archive. */
   private static final Pattern CUDA = Pattern.compile(".*/cuda-[^/]*linux[^/]*\\.jar");
 
   private static final Pattern UNUSED = Pattern.compile(".*/libjni(?!cudart|nccl|javacpp).*\\.so");
 
   /**
-   * The jar of the state stays with the libraries, because it finds muster-storage beside itself.
+   * The jar of the module state stays with the libraries, since it finds muster-storage next to it.
    */
   private static final Pattern MODULE = Pattern.compile("lib/(muster-(?!state)\\w+)-(\\S+)\\.jar");
 

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # install-libraries.sh SET…: installs sets of Python libraries for the tests from PyPI, each into ~/.cache/muster-ci/SET.
-# A set is a file in scripts/libraries. It also sees the packages of the sets after "# Extends:", in that order and behind its own,
-# so that they share one copy of PyTorch and of its byte code. A set has the Python of its bases, or else that of .python-version.
-# "# Python:" names another: a path, or a version that comes from conda-forge.
-# One with "# Stand-ins:" imports that file at each start, and may have packages that ask for a newer Python, which uv refuses.
+# A set is a file in scripts/libraries. It also sees the packages of the sets named by "# Extends:", in that order and after its own,
+# so that the sets share one copy of PyTorch and of its byte code. A set has the Python of its bases, or else that of .python-version.
+# "# Python:" names another Python: a path, or a version that comes from conda-forge.
+# A set with "# Stand-ins:" imports that file at each start, and may have packages that ask for a newer Python, which uv refuses.
 set -euo pipefail
 sets=$(cd "$(dirname "${BASH_SOURCE[0]}")/libraries" && pwd)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/muster-ci
@@ -20,7 +20,7 @@ uv() {
   UV_HTTP_TIMEOUT=${UV_HTTP_TIMEOUT:-300} "$cache/uv/bin/uv" --quiet "$@"
 }
 
-# Compiles what training imports, which is a small part of what is installed. Without this, the first test would wait for it.
+# Compiles the modules that training imports, a small part of the installation. Otherwise the first test would wait for the compiler.
 warm_up() {
   "$1/bin/python" - <<'PYTHON'
 import importlib.util

@@ -1,16 +1,16 @@
 # Sourced by ./muster of a checkout and by bin/muster of an installation: how the command starts on a JVM.
-# They set home (of the sources or the installation), JDK (or a runtime made from one), jar, benchmarks (the jar of
-# muster bench) and kept (a folder for what makes later starts faster; empty: none).
+# Those scripts set home (of the sources or the installation), JDK (or a runtime made from one), jar, benchmarks (the jar of
+# muster bench) and kept (a folder for the caches that make later starts faster; empty: none).
 
 . "$home/scripts/classes.sh"
 
-# Process 1 of a container gets only the signals that it handles. The JVM handles this one itself.
+# Process 1 of a container gets only the signals that it handles. The JVM handles SIGTERM itself.
 [ $$ != 1 ] || trap 'exit 143' TERM
 
 # A container's user often has no home folder that it can write to. Ranks do not inherit these variables.
 has_home() {
   if [ -z "${HOME:-}" ]; then
-    id -un >/dev/null 2>&1 # the JVM then takes that of the passwd entry
+    id -un >/dev/null 2>&1 # the JVM then takes the home folder of the passwd entry
   else
     [ -w "$HOME" ] || { mkdir -p "$HOME/.cache" 2>/dev/null && [ -w "$HOME/.cache" ]; }
   fi
@@ -24,15 +24,15 @@ if ! has_home; then
   fi
 fi
 
-# What was closed would become the first file that the JVM opens.
+# A closed standard descriptor would become the first file that the JVM opens.
 if [ -d "/proc/$$/fd" ]; then
   [ -e "/proc/$$/fd/0" ] || exec </dev/null
   [ -e "/proc/$$/fd/1" ] || exec >/dev/null
   [ -e "/proc/$$/fd/2" ] || exec 2>/dev/null
 fi
 
-# Ranks get the environment that this shell was given, whole: it drops names that it cannot have (functions of bash, a.b), and
-# changes those it uses itself. A JVM reads names of files by the locale: without one (containers, cron) only ASCII.
+# Ranks get the environment that this shell was given, whole: the shell drops names that it cannot have (functions of bash, a.b), and
+# changes the variables that it uses itself. A JVM reads names of files by the locale: without a locale (containers, cron) only ASCII.
 packed() {
   if command -v gzip >/dev/null 2>&1; then gzip -c; else cat; fi
 }
@@ -46,7 +46,7 @@ esac
 # The JVM would suspend threads with SIGUSR2, which Muster takes for a scheduler's notice: a flight recording would stop the run.
 export _JAVA_SR_SIGNUM="${_JAVA_SR_SIGNUM:-40}"
 
-# What a simulation needs of the JVM. Classes loaded and methods profiled by ten days of a fleet are kept for all later ones (JEP 514, 515).
+# The JVM's options for simulations. The classes and profiles from ten simulated days of a fleet are kept for later simulations (JEP 514, 515).
 simulates="-XX:+UseSerialGC -XX:+UseCompactObjectHeaders -Xms1g -Xmx1g"
 # With its default inlining the JIT compiler works for longer than a large drill runs.
 simulates="$simulates -XX:MaxInlineLevel=5 -XX:FreqInlineSize=100 -XX:InlineSmallCode=1000"
@@ -77,9 +77,9 @@ launch() {
   cache=
   find_archive
   case "${1:-}" in
-  run | master | agent) # for later starts; this one does not wait
+  run | master | agent) # for later starts; this start does not wait
     [ -f "$archive" ] || (
-      exec </dev/null >/dev/null 2>&1 # else it would hold a pipe of the user's open
+      exec </dev/null >/dev/null 2>&1 # otherwise the subshell would hold a pipe of the user's open
       make_archive -n &
     ) ;;
   esac
@@ -106,7 +106,7 @@ launch() {
     # shellcheck disable=SC2086
     set -- $simulates -Xlog:disable -Xlog:all=warning:stderr @"$home/scripts/service.options" -cp "$classpath" dev.muster.cli.MusterCommand "$@" ;;
   bench) # measures; a simulated cluster in a heap of 1 GB
-    unset MUSTER_ENVIRONMENT # it gives the runs that it starts variables of its own
+    unset MUSTER_ENVIRONMENT # a benchmark sets the variables of the runs that it starts
     options="-XX:+UseSerialGC -Xmx4g"
     if [ "${2:-}" = simulator ]; then
       prepare_drills

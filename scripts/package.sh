@@ -40,8 +40,8 @@ version=$(sed -n 's:^  <version>\(.*\)</version>$:\1:p' "$home/pom.xml")
 commit=$(git -C "$home" describe --always --abbrev=12 --exclude='*' --dirty=+changes 2>/dev/null) || commit=unknown
 name=muster-$version-linux-$(uname -m)
 
-# The JDK modules that the jars use, and what is found only at run time: attaching to a master (status), its JMX, zip file
-# systems, the Vector API. The rest is for trainers and for a look into a process: HTTP, logging, jcmd.
+# The JDK modules that the jars use, and those that are found only at run time: attaching to a master (status), its JMX, zip file
+# systems, the Vector API. The other modules are for trainers and for a look into a process: HTTP, logging, jcmd.
 # java.desktop would add 8 MiB to the wheel, and only the libraries' support for JavaBeans names it.
 modules=java.base,java.compiler,java.instrument,java.logging,java.management,java.management.rmi,java.naming,java.net.http,java.sql,java.xml
 modules=$modules,jdk.attach,jdk.charsets,jdk.httpserver,jdk.incubator.vector,jdk.jcmd,jdk.jfr,jdk.management,jdk.management.agent,jdk.net,jdk.unsupported,jdk.zipfs
@@ -66,7 +66,7 @@ runtime() {
   fi
 }
 
-# Libraries of the shipped GPT, which are larger than all the rest.
+# Libraries of the built-in GPT, which are larger than all other files together.
 of_gpt() {
   case ${1##*/} in pytorch-* | openblas-*) ;; *) return 1 ;; esac
 }

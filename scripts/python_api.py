@@ -87,10 +87,10 @@ def signature(name: str, function: Any) -> str:
 
 
 def paragraphs(node: Any) -> Iterator[str]:
-    """The docstring as Markdown. A paragraph that is indented belongs to the one before it."""
+    """The docstring as Markdown. A paragraph that is indented belongs to the previous paragraph."""
     for block in re.split(r"\n\n(?=\S)", ast.get_docstring(node) or ""):
-        title, _, rest = block.partition("\n")
-        body = textwrap.dedent(rest).strip()
+        title, _, below_title = block.partition("\n")
+        body = textwrap.dedent(below_title).strip()
         if title in ("Args:", "Attributes:"):
             entries = [" ".join(entry.split()).partition(": ") for entry in re.split(r"\n(?=\S)", body)]
             if title == "Attributes:":

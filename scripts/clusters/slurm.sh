@@ -12,7 +12,7 @@ NODES=${NODES:-3}
 STATE=${STATE:-/var/tmp/muster-slurm}
 TOOLS=/var/tmp/muster-slurm-tools
 NETWORK=10.76.0
-NAME_SERVER=127.0.0.1 # There is none. Another host would refuse only one lookup a second, and let the others time out.
+NAME_SERVER=127.0.0.1 # No name server runs. Another host would refuse only one lookup a second, and let further lookups time out.
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin:$PATH
 . "$(dirname "$(readlink -f "$0")")/hosts.sh"
 

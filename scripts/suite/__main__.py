@@ -29,7 +29,7 @@ class Suite:
         self._files = results.tree(HOME)
         self._name = results.describe(HOME, self._files)
         self._memory = Memory(cache / "results", self._files)
-        self._results: dict[str, Result] = {}  # those that count for this call
+        self._results: dict[str, Result] = {}  # the results that count for this call
         self._has_changed = False
 
     def changed_parts(self, commit: str) -> list[str]:
@@ -37,10 +37,10 @@ class Suite:
         if not files:
             return []
         self._build_once()
-        known = self._changes()
+        rules = self._changes()
         causes: dict[str, str] = {}
         for file in files:
-            causes = dict.fromkeys(known.parts_of(file), file) | causes
+            causes = dict.fromkeys(rules.parts_of(file), file) | causes
         chosen = [part for part in parts.names(HOME) if part in causes]
         print(*(f"{part:<11} for {causes[part]}" for part in chosen), sep="\n", flush=True)
         return chosen
@@ -49,12 +49,12 @@ class Suite:
         """Returns whether all parts are green.
 
         resumes: whether jobs that are green, and that no change since concerns, are left out
-        pattern: only the classes whose name contains it"""
+        pattern: only the classes whose name contains this text"""
         jobs = [VERIFY_JOB] if GATE in chosen and not pattern else []
         if resumes:
             self._results = self._memory.green()
         with subprocess.Popen(["nice", "-n", "10", ".ci/install", *chosen], cwd=HOME, stdin=subprocess.DEVNULL) as installation:
-            if jobs and VERIFY_JOB.key not in self._results:  # it needs no library, so it does not wait for them
+            if jobs and VERIFY_JOB.key not in self._results:  # this job needs no library, so it does not wait for the installation
                 self._verify()
             self._build_once()
         if installation.returncode:
@@ -83,12 +83,12 @@ class Suite:
         return changes.Changes(changes.rules((HOME / ".ci/paths").read_text()), parts.names(HOME), self._build.methods(), sources)
 
     def _still_green(self, jobs: list[Job]) -> dict[str, Result]:
-        """The results of earlier runs that no later change concerns, so that mending one test does not repeat all others."""
-        earlier, known = self._memory.green_earlier(), self._changes()
+        """The results of earlier runs that no later change concerns, so that mending one test does not repeat all other tests."""
+        earlier, rules = self._memory.green_earlier(), self._changes()
         hashes = {files for files, _ in earlier.values()}
         changed = {files: results.differences(HOME, files, self._files) for files in hashes if results.is_known(HOME, files)}
         found = [(job, *earlier[job.key]) for job in jobs if job.key in earlier and job.key not in self._results]
-        return {job.key: result for job, files, result in found if files in changed and not any(known.concerns(f, job) for f in changed[files])}
+        return {job.key: result for job, files, result in found if files in changed and not any(rules.concerns(f, job) for f in changed[files])}
 
     def _start(self, job: Job) -> tuple[list[str], Path, dict[str, str]]:
         command = f"{job.command} {MAVEN_FLAGS}" if job == VERIFY_JOB else job.command
@@ -119,11 +119,11 @@ class Suite:
 
 
 def main(jdk: str, cache: str, first: str, *rest: str) -> bool:
-    suite, known = Suite(Path(jdk), Path(cache)), parts.names(HOME)
+    suite, all_parts = Suite(Path(jdk), Path(cache)), parts.names(HOME)
     if first in ("all", "release"):
-        return suite.run(known if first == "release" else parts.routine(HOME), resumes=not rest)
+        return suite.run(all_parts if first == "release" else parts.routine(HOME), resumes=not rest)
     if first == "only":
-        return suite.run([part for part in known if part in rest[1:] or not rest[1:]], resumes=False, pattern=rest[0])
+        return suite.run([part for part in all_parts if part in rest[1:] or not rest[1:]], resumes=False, pattern=rest[0])
     if first != "changed":
         return suite.run(list(dict.fromkeys((first, *rest))), resumes=False)
     chosen = suite.changed_parts(rest[0] if rest else "HEAD")

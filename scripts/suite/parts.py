@@ -35,7 +35,7 @@ class Method:
         return Method(module, type_, name, frozenset(_words(tags)), frozenset(_words(rules)), id_, _words(cases))
 
     def ids_in(self, part: str) -> list[str]:
-        """JUnit's identifiers of what this part runs of it."""
+        """JUnit's identifiers of the method's cases that this part runs."""
         if part == CAMPAIGNS or not self.routine_cases:
             return [self.id]
         return [f"{self.id}/[test-template-invocation:#{number}]" for number in self.routine_cases]
@@ -46,7 +46,7 @@ class Method:
 
     @property
     def parts(self) -> set[str]:
-        """The parts that run it. The quick tests of the gate have `VERIFY`."""
+        """The parts that run this method. The quick tests of the gate have `VERIFY`."""
         repeated = {NEWEST} & self.tags
         if "smoke" in self.tags or not (self.is_real_run or "slow" in self.tags):
             return {VERIFY} | repeated
@@ -59,7 +59,7 @@ class Method:
 
 @dataclass(frozen=True)
 class Job:
-    """Tests that run in one go: those of one class in one part, or a command."""
+    """Tests that run in one go: the tests of one class in one part, or a command."""
 
     part: str
     name: str
@@ -93,7 +93,7 @@ def names(home: Path) -> list[str]:
 
 
 def routine(home: Path) -> list[str]:
-    """The parts of `.ci/run all`, which stand before those that only a release needs."""
+    """The parts of `.ci/run all`, which stand before the parts that only a release needs."""
     known = names(home)
     return known[: known.index(FIRST_OF_RELEASE)]
 

@@ -18,7 +18,7 @@ TREES_KEPT = 20
 
 @dataclass
 class Result:
-    """share: the job's part of the run's time, which it has split with the jobs beside it by their CPU time"""
+    """share: the job's part of the run's time, which it has split with concurrent jobs by their CPU time"""
 
     seconds: float = 0
     cpu_seconds: float = 0
@@ -26,7 +26,7 @@ class Result:
     passed: int = 0
     failed: list[str] = field(default_factory=list)
     skipped: list[str] = field(default_factory=list)
-    errors: list[str] = field(default_factory=list)  # of its process
+    errors: list[str] = field(default_factory=list)  # of the job's process
     classes: dict[str, list[float]] = field(default_factory=dict)  # seconds and CPU seconds
     red_before: list[str] = field(default_factory=list)  # the problems of earlier attempts with the same files
 
@@ -84,7 +84,7 @@ def describe(home: Path, files: str) -> str:
 
 
 class Memory:
-    """The results for one hash of the files. They are outside the checkout, so a fresh clone of the commit finds them."""
+    """The results for one hash of the files. The results are outside the checkout, so a fresh clone of the commit finds them."""
 
     def __init__(self, folder: Path, files: str) -> None:
         folder.mkdir(parents=True, exist_ok=True)

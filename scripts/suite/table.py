@@ -1,4 +1,4 @@
-"""What a run of the suite prints at its end, and the times that it leaves."""
+"""The table that a run of the suite prints at its end, and the file of its times."""
 
 from __future__ import annotations
 
@@ -19,19 +19,19 @@ def state(jobs: Sequence[Job], results: Mapping[str, Result]) -> str:
 
 def lines(parts: Sequence[str], jobs: Sequence[Job], results: Mapping[str, Result]) -> list[str]:
     """The problems, a row for each part, and the sum."""
-    known = {job.key: results[job.key] for job in jobs if job.key in results}
-    notes = [f"RED {key}: {problem}" for key, result in known.items() for problem in result.problems]
-    notes += [f"red at an earlier attempt, {key}: {problem}" for key, result in known.items() for problem in result.red_before]
-    rows = [_row(part, [job for job in jobs if job.part == part], known) for part in parts]
-    passed, failed, skipped = _counts(list(known.values()))
+    finished = {job.key: results[job.key] for job in jobs if job.key in results}
+    notes = [f"RED {key}: {problem}" for key, result in finished.items() for problem in result.problems]
+    notes += [f"red at an earlier attempt, {key}: {problem}" for key, result in finished.items() for problem in result.red_before]
+    rows = [_row(part, [job for job in jobs if job.part == part], finished) for part in parts]
+    passed, failed, skipped = _counts(list(finished.values()))
     heading = ROW.format("part", "state", "minutes", "CPU minutes", "passed", "failed", "skipped")
-    return [*notes, "", heading, *rows, _row("total", jobs, known), "", f"Tests: {passed} passed, {failed} failed, {skipped} skipped"]
+    return [*notes, "", heading, *rows, _row("total", jobs, finished), "", f"Tests: {passed} passed, {failed} failed, {skipped} skipped"]
 
 
 def _row(name: str, jobs: Sequence[Job], results: Mapping[str, Result]) -> str:
-    known = [results[job.key] for job in jobs if job.key in results]
-    minutes = (f"{sum(seconds) / 60:.1f}" for seconds in ([each.share for each in known], [each.cpu_seconds for each in known]))
-    return ROW.format(name, state(jobs, results), *minutes, *_counts(known))
+    finished = [results[job.key] for job in jobs if job.key in results]
+    minutes = (f"{sum(seconds) / 60:.1f}" for seconds in ([each.share for each in finished], [each.cpu_seconds for each in finished]))
+    return ROW.format(name, state(jobs, results), *minutes, *_counts(finished))
 
 
 def _counts(results: Sequence[Result]) -> tuple[int, int, int]:

@@ -16,8 +16,8 @@ from .cgroups import Cgroup
 from .parts import NEWEST, Job
 from .results import Result
 
-JOB_SECONDS_MAX = 45 * 60  # ends what hangs, and leaves room for slow and busy cores
-LOCKED_WEIGHT = 4  # a master that waits seconds for a core is taken for lost
+JOB_SECONDS_MAX = 45 * 60  # ends a job that hangs, and leaves room for slow and busy cores
+LOCKED_WEIGHT = 4  # a master that waits seconds for a core is declared dead
 
 _numbers = itertools.count()
 
@@ -28,7 +28,7 @@ def kind(job: Job) -> tuple[str, bool, bool] | None:
 
 
 class Worker:
-    """Runs one job at a time. It writes to `log`, or to the terminal if that is None."""
+    """Runs one job at a time. The output goes to `log`, or to the terminal if `log` is None."""
 
     def __init__(self, job: Job, command: list[str], folder: Path, environment: dict[str, str], log: Path | None) -> None:
         self.kind, self._log = kind(job), log
@@ -59,7 +59,7 @@ class Worker:
         self.job, self.reports, self.result, self._began = job, reports, Result(), time.monotonic()
         self._cgroup.weigh(LOCKED_WEIGHT if job.locks else 1)
         if job.methods:
-            with contextlib.suppress(BrokenPipeError):  # `has_ended` reports it
+            with contextlib.suppress(BrokenPipeError):  # `has_ended` reports the exit
                 ids = [each for method in job.methods for each in method.ids_in(job.part)]
                 os.write(self._requests, ("\t".join([str(reports), *ids]) + "\n").encode())
 

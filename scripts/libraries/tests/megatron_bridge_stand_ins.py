@@ -5,7 +5,7 @@ import sys
 
 import megatron_stand_ins
 
-# Bridge imports all its models, and these with them. The first two need a real GPU, and a GPT uses none of the others.
+# Bridge imports all its models, which import these packages. The first two need a real GPU, and a GPT uses none of the other packages.
 ABSENT = ("transformer_engine.", "fla.", "diffusers.", "megatron.energon.", "webdataset.", "torchvision.")
 
 
@@ -37,7 +37,7 @@ def build_class(body, name, *bases, **named):
 
 
 def absent_packages(module):
-    """Only Bridge's modules get them, so Megatron Core still finds no Transformer Engine."""
+    """Only Bridge's modules get the fake packages, so Megatron Core still finds no Transformer Engine."""
     module.__builtins__ = {**vars(builtins), "__import__": import_or_absent, "__build_class__": build_class}
 
 
