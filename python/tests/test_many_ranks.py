@@ -129,9 +129,9 @@ def test_many_replicated_shards_are_learned_without_reports_and_compared_by_one_
             return replica_verdicts.learn_shards(peers, {name: Entry(f"shard {rank % 2}", digest, 1, 4, False, False)})
 
         def agree(digest: int) -> bool:
-            seat, pace = digest_exchange.Seat(peers, rank), digest_exchange.Pace(frozenset(), 1, 1)
-            assert seat.slots == 0
-            return digest_exchange.Exchange(seat, {Piece(name): digest}, pace, torch.device("cpu")).result()[1]
+            participant, pace = digest_exchange.Participant(peers, rank), digest_exchange.Pace(frozenset(), 1, 1)
+            assert participant.slots == 0
+            return digest_exchange.Exchange(participant, {Piece(name): digest}, pace, torch.device("cpu")).result()[1]
 
         assert not learns(rank)
         assert learns(rank % 2) and peers.groupings == [(0, 1, 0, 1)]

@@ -1,4 +1,4 @@
-"""Replicas that differ by a fault, and ranks that differ on purpose, in real groups with a stand-in for the agent."""
+"""Replicas that differ by a fault, and ranks that differ on purpose, in real groups with a fake agent."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import pytest
 import torch
 import torch.distributed as dist
 from muster._checks import replica_watch
-from muster._checks.digest_exchange import Seat
+from muster._checks.digest_exchange import Participant
 from muster._checks.digests import COLUMNS, Name, Piece, Tensors, checksum, read, slices
 from muster._checks.peers import Entry, Peers
 from muster._checks.replica_verdicts import Verdicts
@@ -203,7 +203,7 @@ def test_the_reports_of_replicas_travel_once_and_are_compared_once() -> None:
         assert peers.splits(reports, range(1024)) == []
         peers.learn(reports)
     assert asked.call_count == 2 * len(shards) * len(names)
-    assert (peers.groupings, Seat(peers, 7).slots) == ([(0, 1) * 512], 2)
+    assert (peers.groupings, Participant(peers, 7).slots) == ([(0, 1) * 512], 2)
     reports[7] = {**shards[1], names[3]: shards[1][names[3]]._replace(digest=9)}
     assert [(split.name, split.minority()) for split in peers.splits(reports, range(1024))] == [(names[3], [7])]
 

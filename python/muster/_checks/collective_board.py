@@ -1,4 +1,4 @@
-"""Where waiting ranks leave their reports for each other: the agent's store."""
+"""Waiting ranks exchange their reports through the agent's store."""
 
 from __future__ import annotations
 

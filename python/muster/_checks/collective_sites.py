@@ -36,14 +36,14 @@ def stack_of(frame: stacks.Frame | None) -> list[Frame]:
 
 
 def function_in(stack: list[Frame]) -> str:
-    """The function of PyTorch in which the stack ends, if that can wait for other ranks; otherwise empty."""
+    """The function of PyTorch in which the stack ends, if that function can wait for other ranks; otherwise empty."""
     if not stack:
         return ""
     if "/torch/autograd/" in stack[0].file:
         return BACKWARD
     if stack[0].file.endswith(C10D):
         called = [each.function for each in stack if each.file.endswith(C10D) and BLOCKING.match(each.function)]
-        return called[-1] if BLOCKING.match(stack[0].function) else ""  # the others pickle objects, say
+        return called[-1] if BLOCKING.match(stack[0].function) else ""  # other functions pickle objects, say
     return WAIT if ".wait(" in linecache.getline(stack[0].file, stack[0].line) and "/threading.py" not in stack[0].file else ""
 
 
@@ -53,9 +53,9 @@ def ends_training(stack: list[Frame]) -> bool:
 
 
 def site(stack: list[Frame], folders: dict[str, str]) -> str:
-    """Such as `at train.py:31`, or `by accelerate at train.py:31` if the script has not made the call itself.
+    """Describes the call site, such as `at train.py:31`, or `by accelerate at train.py:31` if the script has not made the call itself.
 
-    folders: the name of each of the `FRAMEWORKS` by its folder, since it need not be among the installed packages"""
+    folders: the name of each of the `FRAMEWORKS` by its folder, since a framework need not be among the installed packages"""
     owners = [(frame, _owner(frame.file, folders)) for frame in stack if not frame.file.startswith("<frozen")]
     callers = [(frame, owner) for frame, owner in owners if owner != "python"]
     scripts = [frame for frame, owner in callers if not owner] or [frame for frame, owner in callers if owner not in FRAMEWORKS]

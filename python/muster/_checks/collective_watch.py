@@ -1,7 +1,7 @@
 """Finds ranks that wait for ever because their collectives do not match.
 
-A rank that has waited for other ranks for nearly the shortest hang timeout posts a report, and so does one that has
-ended. The rank that completes the set compares them and tells the master. A rank that computes, sleeps or is stopped posts
+A rank that has waited for other ranks for nearly the shortest hang timeout posts a report, and so does a rank that has
+ended. The last rank to post compares the reports and notifies the master. A rank that computes, sleeps or is stopped posts
 nothing, so an ordinary hang is left to the agent. The training thread is never involved.
 """
 
@@ -24,16 +24,16 @@ from .collective_verdict import decide
 
 HANG_FLOOR = "hang-floor"  # in seconds; as in the Java class TrainingChecks
 LOOK_SECONDS = 0.25
-HEAD_START_SECONDS = 3.0  # before the agent, which takes a rank in an extension's collective for one that hangs in its own code
-ASK_SECONDS = 1.0  # a waiting rank asks this often whether gloo is aborting another
+HEAD_START_SECONDS = 3.0  # ahead of the agent, which mistakes a wait in an extension's collective for a hang in the rank's own code
+ASK_SECONDS = 1.0  # a waiting rank asks this often whether gloo is aborting another rank
 ABORT_SECONDS = 3.0  # for which an abort waits for the reports of the other ranks
-HEARD_SECONDS = 1.0  # for which it then waits, so that the master hears the verdict before the exit
+DELIVERY_SECONDS = 1.0  # for which the abort then waits, so that the master receives the verdict before the exit
 
 
 class Membership(NamedTuple):
     """A rank's place in one generation.
 
-    since_ns: when it began to join, on the wall clock
+    since_ns: when the rank began to join, on the wall clock
     locate: returns the store's host and port, and the prefix of the generation's keys
     is_over: whether the generation has ended, at the latest after so many seconds
     """
@@ -57,7 +57,7 @@ def _tolerated() -> Iterator[None]:
 
 
 class CollectiveWatch:
-    """The training thread makes it, for one generation."""
+    """The training thread creates a watch for each generation."""
 
     def __init__(self, agent: Agent, page: Any, member: Membership) -> None:
         self._link, self._page, self._member = agent.link, page, member
@@ -171,11 +171,11 @@ class CollectiveWatch:
                 self._link.send("anomaly", **found, **verdict._asdict())
 
     def _aborts(self) -> None:
-        """On gloo's thread. The process ends when this returns, so a store that does not answer must not keep it."""
+        """Runs on gloo's thread. The process ends when this returns, so a store that does not answer must not delay the exit."""
         self._aborted = True
         thread = threading.Thread(target=self._explain_abort, daemon=True, name="muster-abort")
         thread.start()
-        thread.join(2 * ABORT_SECONDS + HEARD_SECONDS)
+        thread.join(2 * ABORT_SECONDS + DELIVERY_SECONDS)
 
     def _explain_abort(self) -> None:
         is_over = self._member.is_over
@@ -190,4 +190,4 @@ class CollectiveWatch:
                     return
                 if time.monotonic() > deadline:
                     self._judge()
-            is_over(HEARD_SECONDS)
+            is_over(DELIVERY_SECONDS)

@@ -1,4 +1,4 @@
-"""The elements in which replicas differ, whether a fault explains them, and who is to blame."""
+"""The elements in which replicas differ, whether a fault explains them, and which ranks are to blame."""
 
 from __future__ import annotations
 
@@ -17,16 +17,16 @@ if TYPE_CHECKING:
 
 FEW = 32  # elements of one tensor: a cache line of bf16
 TENSORS_MAX = 16  # that are searched at once
-BLOCKS = 256  # into which each round of the search cuts a range
+BLOCKS = 256  # into which each step of the search cuts a range
 FOLLOWED = 4  # ranges of a tensor that differs in more than FEW
 UNTRAINED_ELEMENTS_MIN = 8  # in a smaller tensor, one element that differs may be a per-rank value
-FARTHER = 4  # so many times farther from the recomputed values than the other side is to blame
-WRITES_MIN = 2  # more than another rank, from which on a parameter's difference is the script's work
+FARTHER = 4  # a side is to blame if it is this many times farther from the recomputed values than the other side
+WRITES_MIN = 2  # if a rank has written a parameter this many more times than another rank, the script causes the difference
 RECURRENCE_SHARE = 0.1  # of a difference, by which its values may vary when it recurs, since some kernels add in an order that varies
 
 
 class Difference(NamedTuple):
-    """Between the first two sides of a split.
+    """The elements in which the first two sides of a split differ.
 
     indices: into the flattened tensor; only the first few if there are `many`
     values: of both sides, at these indices
@@ -39,22 +39,22 @@ class Difference(NamedTuple):
 
 
 def locate(tensors: Tensors | None, splits: Sequence[Split], rank: int) -> list[Difference]:
-    """Called by all ranks. They narrow down ranges by digests, so only a few numbers leave the device."""
+    """Called by all ranks. The ranks narrow down ranges by digests, so only a few numbers leave the device."""
     flats = [flattened(tensors, split) if rank in (split.sides[0][0], split.sides[1][0]) else None for split in splits]
     ranges = [[range(split.elements)] for split in splits]
     many = [False] * len(splits)
     while any(len(each) > 1 for of in ranges for each in of):
-        told = gather([None if flat is None else _digests(flat, of) for flat, of in zip(flats, ranges)])
+        by_rank = gather([None if flat is None else _digests(flat, of) for flat, of in zip(flats, ranges)])
         for at, split in enumerate(splits):
             blocks = [block for each in ranges[at] for block in _blocks(each)]
-            one, other = (told[side[0]][at] for side in split.sides[:2])
+            one, other = (by_rank[side[0]][at] for side in split.sides[:2])
             ranges[at] = [block for block, mine, theirs in zip(blocks, one, other) if mine != theirs]
             many[at] = many[at] or len(ranges[at]) > FEW
             ranges[at] = ranges[at][:FOLLOWED] if many[at] else ranges[at]
     indices = [[each.start for each in of] for of in ranges]
-    told = gather([None if flat is None else values_at(flat, of) for flat, of in zip(flats, indices)])
+    by_rank = gather([None if flat is None else values_at(flat, of) for flat, of in zip(flats, indices)])
     return [
-        Difference(split, indices[at], many[at], (told[split.sides[0][0]][at], told[split.sides[1][0]][at]))
+        Difference(split, indices[at], many[at], (by_rank[split.sides[0][0]][at], by_rank[split.sides[1][0]][at]))
         for at, split in enumerate(splits)
         if indices[at]
     ]
@@ -138,7 +138,7 @@ def _is_fault(splits: list[Split], located: list[Difference], trained: int, at_c
 
 
 def minority(found: Sequence[Difference]) -> list[int]:
-    """The ranks that are to blame for any of these."""
+    """The ranks that are to blame for any of these differences."""
     return sorted({rank for each in found for rank in each.split.minority()})
 
 
@@ -171,13 +171,13 @@ def _ranks(ranks: list[int]) -> str:
 
 
 def clearest(found: Sequence[Difference]) -> Difference:
-    """The best one to decide by recomputation. A difference lasts in a parameter, and fades in the optimizer's averages."""
+    """The difference that a recomputation decides best. A difference lasts in a parameter, and fades in the optimizer's averages."""
     return max(found, key=lambda each: (not each.split.name.key, _distance(*each.values)))
 
 
 def wrong_side(difference: Difference, recomputed: dict[int, float]) -> int | None:
-    """0 or 1; None if the recomputation is about as far from both. The sound side need not match exactly, because the
-    other's gradients have reached it.
+    """Returns 0 or 1; None if the recomputation is about as far from both sides. The sound side need not match exactly, because
+    the other side's gradients have reached it.
 
     recomputed: by position in the difference's indices"""
     one, other = (_distance([values[at] for at in recomputed], list(recomputed.values())) for values in difference.values)

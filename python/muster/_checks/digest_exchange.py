@@ -13,13 +13,13 @@ from .._tensors import readback
 from .digests import Name, Piece
 from .peers import Peers
 
-SLOTS_MAX = 64  # more sets of peers share one sum, which takes a second collective
+SLOTS_MAX = 64  # hash slots; more sets of peers share one sum, which takes a second collective
 
 
 class Pace(NamedTuple):
-    """What a rank asks for, or all ranks together. All but `intervals` are in steps.
+    """The pace that a rank asks for, or that all ranks agree on. All values are in steps.
 
-    intervals: between the snapshots of a rank. Of more than two, only the shortest and the longest come through
+    intervals: between the snapshots of a rank. An exchange keeps only the shortest and the longest
     gap: until the next exchange
     stride: between two notes of a small state, or two slices of a large one
     norm_stride: between two measurements of the gradients
@@ -31,8 +31,8 @@ class Pace(NamedTuple):
     norm_stride: int = 1
 
 
-class Seat:
-    """This rank's place in the exchanges, until the peers change. Each set of peers has a slot for its highest and lowest hash.
+class Participant:
+    """This rank's part in the exchanges, until the peers change. Each set of peers has a hash slot for its highest and lowest hash.
 
     compared: as `Peers.of`
     """
@@ -46,7 +46,7 @@ class Seat:
         self.weights = {slot: weight(peers.groupings[at], rank) for at, slot in self.slot_of.items()}
 
     def hashes(self, digests: dict[Piece, int]) -> dict[int, int]:
-        """By slot."""
+        """This rank's hashes, by hash slot."""
         parts: dict[int, list[tuple[str, str, float, int]]] = {slot: [] for slot in self.slot_of.values()}
         for piece, digest in digests.items():
             if piece.name in self.compared:
@@ -55,37 +55,37 @@ class Seat:
 
 
 class Exchange:
-    """All ranks begin one together. It waits neither for a GPU nor for the other ranks."""
+    """All ranks begin an exchange together. The constructor waits neither for a GPU nor for the other ranks."""
 
-    def __init__(self, seat: Seat, digests: dict[Piece, int], pace: Pace, device: torch.device) -> None:
+    def __init__(self, participant: Participant, digests: dict[Piece, int], pace: Pace, device: torch.device) -> None:
         self.digests = digests
-        is_new = any(piece.name not in seat.compared for piece in digests)
+        is_new = any(piece.name not in participant.compared for piece in digests)
         longest, shortest = max(pace.intervals, default=ABSENT), min(pace.intervals, default=-ABSENT)
         head = [longest, -shortest, -pace.gap, pace.stride, pace.norm_stride, is_new]
-        own = head + [ABSENT] * (2 * seat.slots)
-        hashes = seat.hashes(digests).items()
+        values = head + [ABSENT] * (2 * participant.slots)
+        hashes = participant.hashes(digests).items()
         self._sum = None
-        if seat.is_summed:
-            share = checksum((seat.weights[slot], (slot, value)) for slot, value in hashes)
+        if participant.is_summed:
+            share = checksum((participant.weights[slot], (slot, value)) for slot, value in hashes)
             self._sum = torch.tensor([share], dtype=torch.int64).to(device, non_blocking=True)
             dist.all_reduce(self._sum)
             readback.begin(self._sum)
         else:
             for slot, value in hashes:
-                own[len(head) + 2 * slot : len(head) + 2 * slot + 2] = value, -value
-        self._highest = torch.tensor(own, dtype=torch.int64).to(device, non_blocking=True)
+                values[len(head) + 2 * slot : len(head) + 2 * slot + 2] = value, -value
+        self._highest = torch.tensor(values, dtype=torch.int64).to(device, non_blocking=True)
         self._work = dist.all_reduce(self._highest, dist.ReduceOp.MAX, async_op=device.type == "cpu")
         readback.begin(self._highest)
 
     def wait(self) -> None:
-        """For a collective on the CPU."""
+        """Waits for the collective if it runs on the CPU."""
         work, self._work = self._work, None
         if work is not None:
             with budget.awaiting_peers():
                 work.wait()
 
     def result(self) -> tuple[Pace, bool]:
-        """Once the collective has arrived. The flag says that all peers agree, and that no rank has a new tensor."""
+        """Called once the collective has arrived. The flag says that all peers agree, and that no rank has a new tensor."""
         self.wait()
         longest, shortest, gap, stride, norm_stride, is_new, *hashes = readback.read(self._highest).tolist()
         intervals = frozenset() if longest == ABSENT else frozenset((longest, -shortest))

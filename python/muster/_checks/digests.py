@@ -1,8 +1,8 @@
 """Digests of parameters and optimizer state, computed on the device that holds them.
 
 A tensor's elements are read as integers and summed in columns, and the digest is a weighted sum of the columns. Any change of
-a single element changes it. A plain sum would miss a faulty bit lane, whose flips in both directions cancel. A small
-tensor on the CPU gets a CRC instead, because an operator costs more than reading it.
+a single element changes the digest. A plain sum would miss a faulty bit lane, whose flips in both directions cancel. A small
+tensor on the CPU gets a CRC instead, because an operator call costs more than reading the tensor.
 """
 
 from __future__ import annotations
@@ -42,8 +42,8 @@ def checksum(tensor: torch.Tensor) -> torch.Tensor | None:
     if integers is None:
         return None
     flat, weights = integers.reshape(-1), _weights(tensor.device)
-    rows, rest = divmod(len(flat), COLUMNS)
-    digest = (flat[rows * COLUMNS :] * weights[:rest]).sum()
+    rows, remainder = divmod(len(flat), COLUMNS)
+    digest = (flat[rows * COLUMNS :] * weights[:remainder]).sum()
     if rows:
         digest += (_column_sums(flat[: rows * COLUMNS].view(rows, COLUMNS)) * weights).sum()
     return digest
@@ -90,7 +90,7 @@ class Piece(NamedTuple):
 
 
 class Tensors:
-    """What this rank holds of a state's parameters and optimizer state. Buffers are left out: they differ between ranks."""
+    """This rank's part of a state's parameters and optimizer state. Buffers are left out: they differ between ranks."""
 
     def __init__(self, state: State) -> None:
         names: dict[torch.Tensor, str] = {}
@@ -132,7 +132,7 @@ class Tensors:
         return torch.view_as_real(value.detach().resolve_conj()) if value.is_complex() else value
 
     def versions(self) -> dict[str, int]:
-        """By parameter, PyTorch's count of the operations that have changed it in place. It misses those through `.data`."""
+        """By parameter, PyTorch's count of the operations that have changed the parameter in place, except through `.data`."""
         return {name: parameter._version for name, parameter in self._parameters.items() if not parameter.is_inference()}
 
     def layout(self, name: Name) -> str:
@@ -158,13 +158,13 @@ Stacks = List[Tuple[List[Piece], torch.Tensor]]  # digests, by device and type
 
 
 def begin_reading(digests: dict[Piece, Any]) -> Stacks:
-    """Queues their copies to the host."""
+    """Queues the copies of the digests to the host."""
     alike: dict[Any, list[Piece]] = {}
     for piece, digest in digests.items():
         alike.setdefault(None if isinstance(digest, int) else (digest.device, digest.dtype), []).append(piece)
-    known = alike.pop(None, [])
+    on_host = alike.pop(None, [])
     stacks = [(pieces, readback.begin(torch.stack([digests[piece] for piece in pieces]))) for pieces in alike.values()]
-    return [*stacks, (known, torch.tensor([digests[piece] for piece in known], device="cpu"))] if known else stacks
+    return [*stacks, (on_host, torch.tensor([digests[piece] for piece in on_host], device="cpu"))] if on_host else stacks
 
 
 def values_in(stacks: Stacks) -> dict[Piece, int]:
@@ -172,7 +172,7 @@ def values_in(stacks: Stacks) -> dict[Piece, int]:
 
 
 def read(digests: dict[Piece, Digest]) -> dict[Piece, int]:
-    """It waits for the device."""
+    """Waits for the device."""
     return values_in(begin_reading(digests))
 
 

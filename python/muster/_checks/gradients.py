@@ -1,8 +1,8 @@
-"""Finds wrong gradients before they are applied. A comparison of replicas cannot: the reduction gives all the same wrong sum.
+"""Finds wrong gradients before they are applied. A comparison of replicas cannot: the reduction gives all ranks the same wrong sum.
 
 Because the sum is the same, all ranks see without a collective that it is not finite or far above its history. They drop the
-step, and in the next group each compares its own gradients with those of its first attempt. No rank calls a collective
-because of what it has measured alone, so a sum that differs between the ranks cannot make their collectives mismatch.
+step, and in the next group each rank compares its own gradients with those of its first attempt. No rank calls a collective
+because of a measurement of its own, so a sum that differs between the ranks cannot make their collectives mismatch.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from .recompute import Recomputation
 from .recompute_vote import Vote
 
 LOWEST_RANK_SECONDS = 1.0  # that the other ranks wait for rank 0's report before they send their own
-LIMIT_ON_GPU = 0.99  # of the host's, which rounds in another way
+LIMIT_ON_GPU = 0.99  # share of the host's limit, since the GPU rounds differently
 ABORT_SECONDS = 1.0  # until an abort on another host has ended the group here
 
 
@@ -59,7 +59,7 @@ class GradientCheck:
         self._constructions = -1
         self._open = 0  # the step that has begun and was not judged yet
         self._measured = 0  # the step of the local norms
-        self._onsets = {"gradients": 0, "loss": 0}  # that this rank had to report
+        self._onsets = {"gradients": 0, "loss": 0}  # counts of the onsets that this rank had to report
         self._loss_was_finite = True
         if self._is_on or self._recomputation:
             ddp.watch()
@@ -86,7 +86,7 @@ class GradientCheck:
             self._recomputation.begins(step, is_forced=self._history.replayed == step)
 
     def affordable_stride(self) -> int:
-        """Between two measurements. Until the history knows the norms of all slices, each step has one."""
+        """The steps between two measurements. Until the history knows the norms of all slices, each step is measured."""
         norms = self._norms
         return norms.affordable_stride() if norms and self._history.limit(norms.slices) < math.inf else 1
 
@@ -114,7 +114,7 @@ class GradientCheck:
         return veto | ~(norm < LIMIT_ON_GPU * self._history.limit(self._norms.slices))
 
     def judge(self, updates: bool) -> None:
-        """Called by all ranks before the first update of a step, or at its commit if it has none."""
+        """Called by all ranks before the first update of a step, or at the commit of a step without an update."""
         step, self._open = self._open, 0
         if not step:
             return
@@ -136,11 +136,11 @@ class GradientCheck:
         return is_scaled or any(flag is not None and bool(flag) for flag in flags)
 
     def reported(self, step: int, loss: float | None) -> None:
-        """The loss of a committed step. The master hears of rank 0's loss in another way."""
+        """The loss of a committed step. Rank 0's loss reaches the master in another way."""
         if loss is None or not self._is_on or self._run.rank == 0:
             return
         was_finite, self._loss_was_finite = self._loss_was_finite, math.isfinite(loss)
-        if was_finite and not self._loss_was_finite and self._history.last != math.inf and self._is_news("loss"):
+        if was_finite and not self._loss_was_finite and self._history.last != math.inf and self._is_worth_reporting("loss"):
             rank = self._run.rank
             self._send("not-finite", step, [rank], step, f"rank {rank} reported a loss of {loss} in step {step}", loss=str(loss))
 
@@ -201,14 +201,14 @@ class GradientCheck:
         self._run.await_remedy()
 
     def _report_own(self, norms: GradientNorms, step: int, norm: float) -> None:
-        """Without a replay, a rank that is the cause says so itself."""
+        """Without a replay, the rank that is the cause reports itself."""
         rank, own = self._run.rank, total(norms.local.read())
-        if dominates(own, norm, self._run.world_size) and self._is_news("gradients") and norms.has_finite_parameters():
+        if dominates(own, norm, self._run.world_size) and self._is_worth_reporting("gradients") and norms.has_finite_parameters():
             text = f"the gradient norm of step {step} is {self._describe(norm)} because of rank {rank}; training continues"
             kind = "not-finite" if norm == math.inf else "gradient-spike"
             self._send(kind, step, [rank], step, text, rankNorm=_figure(own), **self._evidence(norm))
 
-    def _is_news(self, subject: str) -> bool:
+    def _is_worth_reporting(self, subject: str) -> bool:
         """True at the first, second, fourth and eighth time, and so on."""
         self._onsets[subject] = count = self._onsets[subject] + 1
         return count & (count - 1) == 0

@@ -1,6 +1,6 @@
 """Which ranks must hold the same values of each tensor.
 
-That is learned, not declared: ranks are peers for a tensor as long as they have the same part of it and have never differed
+Peers are learned, not declared: ranks are peers for a tensor as long as they have the same part of it and have never differed
 in it on purpose. This covers DDP, HSDP, tensor, pipeline and expert parallelism, per-rank heads and local SGD alike.
 """
 
@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from .digests import Name, Piece
 
-if TYPE_CHECKING:  # Python 3.8 cannot evaluate these
+if TYPE_CHECKING:  # Python 3.8 cannot evaluate these aliases
     Labels = tuple[int, ...]  # by rank: the lowest of its peers
     Report = dict[Name, "Entry"]  # of one rank
 
@@ -29,7 +29,7 @@ class _Labels(tuple):
 
 
 class Entry(NamedTuple):
-    """What a rank reports of a tensor.
+    """A rank's report about one tensor.
 
     writes: how often code has been seen to change the parameter in this group
     """
@@ -47,7 +47,7 @@ class Split(NamedTuple):
     """Peers that hold different values of a tensor.
 
     sides: the ranks that agree with each other, the largest set first
-    unsteady: those on which the tensor has changed outside an update
+    unsteady: the ranks on which the tensor has changed outside an update
     synchronized: the parameter has changed on these ranks in the same way before, and they are peers for all of its layer.
         A small parameter of a per-rank layer can agree by chance
     """
@@ -59,7 +59,7 @@ class Split(NamedTuple):
     unsteady: list[int]
 
     def minority(self) -> list[int]:
-        """Empty if no side has more than half of the ranks, unless only the smaller one was unsteady."""
+        """Empty if no side has more than half of the ranks, unless only the smaller side was unsteady."""
         others = sorted(rank for side in self.sides[1:] for rank in side)
         return others if len(self.sides[0]) > len(others) or self.unsteady == others else []
 
@@ -68,9 +68,9 @@ class Peers:
     """The same on all ranks, except for `moved` and `unsteady`.
 
     moved: the tensors that have changed between two comparisons in which this rank agreed with its peers
-    unsteady: those that this rank has seen change outside an update, since the last full comparison
-    parted: the parameters in which ranks that hold the same part differ on purpose, each with the last step known to precede that
-    comparisons: the number of full ones so far
+    unsteady: the tensors that this rank has seen change outside an update, since the last full comparison
+    parted: the parameters in which ranks that hold the same part differ on purpose, each with the last step known to precede the difference
+    comparisons: the number of full comparisons so far
     groupings: the distinct labels in which some rank has a peer
     sizes: in bytes, of the tensors that have such labels
     """
@@ -87,7 +87,7 @@ class Peers:
         self._agreed: dict[Piece, int] = {}
 
     def resized(self, world_size: int) -> Peers:
-        """For the next group. Ranks keep their roles only at the same world size."""
+        """Returns the peers for the next group. Ranks keep their roles only at the same world size."""
         peers = Peers(world_size)
         if world_size == self.world_size:
             peers.labels, peers.comparisons = self.labels, self.comparisons
@@ -123,30 +123,30 @@ class Peers:
         self.moved |= {piece.name for piece, digest in digests.items() if self._agreed.get(piece, digest) != digest}
         self._agreed.update(digests)
 
-    def splits(self, reports: Sequence[Report], seats: Sequence[int]) -> list[Split]:
+    def splits(self, reports: Sequence[Report], roles: Sequence[int]) -> list[Split]:
         """Compares the reports of all ranks.
 
-        seats: by rank, the rank that it had when these peers were learned"""
+        roles: by rank, the rank that it had when these peers were learned"""
         found = []
         layers: dict[str, set[Labels]] = {}
         for name, labels in self.labels.items():
             layers.setdefault(name.layer(), set()).add(labels)
-        leaders = [(seats[rank], reports[rank]) for rank in set(self._leaders(reports, seats))]
+        leaders = [(roles[rank], reports[rank]) for rank in set(self._leaders(reports, roles))]
         for name in sorted({name for _, report in leaders for name in report}):
-            held = {(self._set_of(name, seat, report), report[name].digest) for seat, report in leaders if name in report}
+            held = {(self._set_of(name, role, report), report[name].digest) for role, report in leaders if name in report}
             if len(held) == len(dict(held)):
                 continue
             sets: dict[Hashable, dict[int, list[int]]] = {}
             for rank, report in enumerate(reports):
                 if name in report:
-                    sets.setdefault(self._set_of(name, seats[rank], report), {}).setdefault(report[name].digest, []).append(rank)
+                    sets.setdefault(self._set_of(name, roles[rank], report), {}).setdefault(report[name].digest, []).append(rank)
             for sides in (list(each.values()) for each in sets.values() if len(each) > 1):
                 ranks = sorted(rank for side in sides for rank in side)
                 unsteady = [rank for rank in ranks if reports[rank][name].unsteady]
                 sides.sort(key=unsteady.__eq__)
                 sides.sort(key=len, reverse=True)
                 moved = any(owner and owner.moved for owner in (reports[rank].get(Name(name.parameter)) for rank in ranks))
-                shared = all(len({labels[seats[rank]] for rank in ranks}) == 1 for labels in layers.get(name.layer(), ()))
+                shared = all(len({labels[roles[rank]] for rank in ranks}) == 1 for labels in layers.get(name.layer(), ()))
                 synchronized = name in self.labels and moved and shared
                 found.append(Split(name, sides, reports[sides[0][0]][name].elements, synchronized, unsteady))
         return found
@@ -177,13 +177,13 @@ class Peers:
         self.labels = dict.fromkeys(sizes, _Labels(labels))
         self._index(sizes)
 
-    def _leaders(self, reports: Sequence[Report], seats: Sequence[int]) -> list[int]:
-        """By rank, the lowest one that has the very same report and is its peer for each tensor. It stands for the others."""
+    def _leaders(self, reports: Sequence[Report], roles: Sequence[int]) -> list[int]:
+        """By rank, the lowest rank that has the very same report and is a peer for each tensor. That rank represents the others."""
         distinct = set(self.labels.values())
         first: dict[Hashable, int] = {}
-        return [first.setdefault((id(report), *(labels[seats[rank]] for labels in distinct)), rank) for rank, report in enumerate(reports)]
+        return [first.setdefault((id(report), *(labels[roles[rank]] for labels in distinct)), rank) for rank, report in enumerate(reports)]
 
-    def _set_of(self, name: Name, seat: int, report: Report) -> Hashable:
+    def _set_of(self, name: Name, role: int, report: Report) -> Hashable:
         """Equal on peers. Optimizer state is compared only among the peers of its parameter."""
-        known = [self.labels[each][seat] for each in (name, Name(name.parameter)) if each in self.labels]
+        known = [self.labels[each][role] for each in (name, Name(name.parameter)) if each in self.labels]
         return (*known, report[name].layout)

@@ -19,20 +19,20 @@ from . import ddp, recompute_vote
 from .recompute_vote import Vote
 from .recorded_batch import RecordedBatch, device_of
 
-REPETITIONS = 3  # on each rank: they show how much its kernels vary, and outvote an error that comes and goes
+REPETITIONS = 3  # on each rank; repetitions show how much its kernels vary, and outvote an error that comes and goes
 FORWARD = "_run_ddp_forward"  # DDP's method that calls the module, and nothing else
 
-# The differences that sound devices may show although each repeats itself exactly.
+# The differences that sound devices may show although each device repeats its results exactly.
 FLOOR_ON_CPUS = 1e-6
 FLOOR_ON_GPUS = 1e-4
 FLOOR_ON_UNLIKE_DEVICES = 5e-2
 
 
 class _Offer(NamedTuple):
-    """What a rank reports before a recomputation.
+    """A rank's report before a recomputation.
 
-    parameters: their checksums; None if this rank has not called a wrapper
-    kernels: all that decides which kernels it runs; None if timings do
+    parameters: a hash of the parameters' checksums; None if this rank has not called a wrapper
+    kernels: the settings that decide which kernels the rank runs; None if timings decide
     """
 
     objection: str | None
@@ -41,14 +41,14 @@ class _Offer(NamedTuple):
 
 
 class Recomputation:
-    """The recomputation check of one group. All ranks take the same branches, since these depend only on the step and on
-    what was gathered."""
+    """The recomputation check of one group. All ranks take the same branches, since the branches depend only on the step and on
+    gathered values."""
 
     def __init__(self, run: RunView, every: int) -> None:
         self._run, self._every = run, every
         self.is_due = self._has_stopped = False
         self._patches = Patches()
-        self._wrapper: Any = None  # that was called first in this step
+        self._wrapper: Any = None  # the wrapper that was called first in this step
         self._batch: RecordedBatch | None = None
         self._objection: str | None = None
 
@@ -119,7 +119,7 @@ class Recomputation:
         vote = recompute_vote.vote(fingerprints, floor if are_alike else FLOOR_ON_UNLIKE_DEVICES)
         if not vote.agrees and not vote.ranks:
             vote = recompute_vote.break_tie(vote, gather(self._error(batch)))
-            self._has_stopped = not vote.ranks  # Every later round would say the same.
+            self._has_stopped = not vote.ranks  # Every later recomputation would give the same result.
         return vote
 
     def _stops(self, objections: list[Any]) -> bool:
@@ -137,7 +137,7 @@ class Recomputation:
         return _Offer(None, parameters, _kernels(device_of(self._wrapper.module)))
 
     def _computed(self, batch: RecordedBatch) -> Any:
-        """The fingerprints as lists, or why there are none."""
+        """The fingerprints as lists, or the reason why there are none."""
         try:
             return [batch.compute(self._wrapper).tolist() for _ in range(REPETITIONS)]
         except Exception as problem:  # noqa: BLE001  # the script's model may raise anything

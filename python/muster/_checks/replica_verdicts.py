@@ -27,10 +27,10 @@ SHARDS_MAX = 64  # whose reports each rank reads, to find single tensors that di
 
 
 class Dispute(NamedTuple):
-    """A difference that has caused a rollback. When training reaches the step again, it shows whether the script is the cause.
+    """A difference that has caused a rollback. When training reaches the step again, the result shows whether the script is the cause.
 
-    processes: by rank, in the group that had it
-    blamed: the ranks against whose devices it has been counted
+    processes: by rank, in the group that had the difference
+    blamed: the ranks against whose devices the difference has been counted
     seeks_blame: there was no majority, and the state at the step's commit can show which side was wrong
     """
 
@@ -42,10 +42,10 @@ class Dispute(NamedTuple):
 
 
 class Findings:
-    """What a process knows about replicas. It outlives groups.
+    """A process's knowledge about replicas, which outlives groups.
 
     sound_step: the newest step at which all replicas were equal
-    notes: this rank's, in the group whose state it holds
+    notes: this rank's digest notes, from the group whose state it holds
     taint: why that state must not be saved
     overwritten: a parameter has changed before the update of a suspect step, so this process could not keep its state
     scripted: the sides of ranks between which the script makes differences that PyTorch does not count, as through `.data`
@@ -67,14 +67,14 @@ class Findings:
 
 
 class _Arrival(NamedTuple):
-    """What each rank tells before a restore; new processes all tell the same.
+    """Each rank's report before a restore; all new processes report the same.
 
     newest: orders the findings of processes
-    seat: the rank and the world size with which it has trained the state that it holds
+    role: the rank and the world size with which the process has trained the state that it holds
     """
 
     newest: tuple[int, int]
-    seat: tuple[int, int] | None
+    role: tuple[int, int] | None
     noted: tuple[str, dict[str, str]] | None
     overwritten: bool
 
@@ -82,7 +82,7 @@ class _Arrival(NamedTuple):
 class Verdicts:
     """Judges the differences between the replicas of one group. All ranks call each method, and come to the same result.
 
-    findings: those of the former group until `restored`
+    findings: the findings of the former group until `restored`
     """
 
     def __init__(self, run: RunView, agent: Agent, findings: Findings | None) -> None:
@@ -93,20 +93,20 @@ class Verdicts:
         self.writes = Writes()
 
     def before_restore(self, held: Tensors | None) -> None:
-        """Compares the ranks that hold the state, before it is copied to others."""
+        """Compares the ranks that hold the state, before the state is copied to other ranks."""
         run, own = self._run, self.findings
-        seat = (own.notes.rank, own.peers.world_size) if held and own.notes else None
+        role = (own.notes.rank, own.peers.world_size) if held and own.notes else None
         (token,) = highest([hashed(os.urandom(8))])
         noted = own.noted_difference() if held else None
-        told = gather(_Arrival((own.generation, own.sound_step), seat, noted, own.overwritten))
+        arrivals = gather(_Arrival((own.generation, own.sound_step), role, noted, own.overwritten))
         own.overwritten = False
-        source = max(range(len(told)), key=lambda rank: told[rank].newest)
-        if told[source].newest[0]:
+        source = max(range(len(arrivals)), key=lambda rank: arrivals[rank].newest)
+        if arrivals[source].newest[0]:
             shared = copy.copy(own)
             shared.notes = shared.taint = None
             newest = spread_object(shared, source)
             own.scripted = newest.scripted
-            sound_step = self._compare_holders(held, told, newest)
+            sound_step = self._compare_holders(held, arrivals, newest)
         else:
             newest, sound_step = own, run.step
         peers = newest.peers.resized(run.world_size)
@@ -125,20 +125,20 @@ class Verdicts:
             text = f"ranks have resumed from step {run.step} with another rank's {min(lost)}, which the script makes differ between them"
             run.doubt(STATE_LOST, f"{text}. Change it on all ranks alike, or pass its module as muster.PerRank")
 
-    def _compare_holders(self, held: Tensors | None, told: list[_Arrival], newest: Findings) -> int:
+    def _compare_holders(self, held: Tensors | None, arrivals: list[_Arrival], newest: Findings) -> int:
         """Returns the newest sound step. The state of a lone holder cannot be compared, so its step is not sound."""
         run, peers = self._run, newest.peers
-        seats = [each.seat[0] if each.seat and each.seat[1] == peers.world_size else -1 for each in told]
-        holders = sum(seat >= 0 for seat in seats) if peers.has_replicas() else 0
+        roles = [each.role[0] if each.role and each.role[1] == peers.world_size else -1 for each in arrivals]
+        holders = sum(role >= 0 for role in roles) if peers.has_replicas() else 0
         if holders > 1:
-            names = peers.of(seats[run.rank]) if seats[run.rank] >= 0 else {}
+            names = peers.of(roles[run.rank]) if roles[run.rank] >= 0 else {}
             reports = gather_alike(_report(held, [Piece(name) for name in names], peers, {})[1] if held else {})
-            self._judge(held, peers.splits(reports, seats), reports, newest.sound_step, None, at_commit=False)
-        overwritten = [rank for rank, each in enumerate(told) if each.overwritten]
+            self._judge(held, peers.splits(reports, roles), reports, newest.sound_step, None, at_commit=False)
+        overwritten = [rank for rank, each in enumerate(arrivals) if each.overwritten]
         if overwritten and holders:
             text = f"Replicas differ in step {run.step + 1}: its gradients are suspect, and rank {overwritten[0]} changed outside an update"
             self._differ(text, {"rank": str(overwritten[0])}, ranks=overwritten, sound_step=newest.sound_step)
-        for each in told:
+        for each in arrivals:
             if each.noted:
                 self._differ(*each.noted, ranks=[], sound_step=newest.sound_step)
         return int(run.step if holders > 1 or run.form.get("restoreFrom") else min(run.step, newest.sound_step))
@@ -217,15 +217,15 @@ class Verdicts:
             raise OSError(f"{self.findings.taint}. This state is not saved, and earlier ones are kept")
 
     def decide_dispute(self, tensors: Tensors) -> None:
-        """The disputed step was computed again. The elements count on which both sides agree this time."""
+        """The disputed step was computed again. Only the elements on which both sides agree this time count."""
         run, dispute = self._run, self.findings.dispute
         if not (dispute and dispute.seeks_blame) or len(dispute.processes) != run.world_size:  # another world size rounds differently
             return
         difference = dispute.difference
         flat = differences.flattened(tensors, difference.split)
         processes = _processes()
-        told = gather([] if flat is None else differences.values_at(flat, difference.indices))
-        both = zip(*(told[side[0]] for side in difference.split.sides[:2]))
+        by_rank = gather([] if flat is None else differences.values_at(flat, difference.indices))
+        both = zip(*(by_rank[side[0]] for side in difference.split.sides[:2]))
         recomputed = {at: one for at, (one, other) in enumerate(both) if one == other}
         side = differences.wrong_side(difference, recomputed)
         if side is None or run.rank != 0:
@@ -261,15 +261,15 @@ class Verdicts:
 
 
 def learn_shards(peers: Peers, report: Report) -> bool:
-    """Called by all ranks. Where there are many shards, and all their replicas agree, these become peers for every tensor."""
+    """Called by all ranks. Where there are many shards, and all their replicas agree, the replicas become peers for every tensor."""
     if peers.labels or peers.world_size <= SHARDS_MAX:
         return False
     names = sorted(report)
     entries = [report[name] for name in names]
-    told = gather((hashed(names), hashed([each.layout for each in entries]), hashed([each.digest for each in entries])))
+    hashes = gather((hashed(names), hashed([each.layout for each in entries]), hashed([each.digest for each in entries])))
     first: dict[int, int] = {}
-    labels = [first.setdefault(layouts, rank) for rank, (_, layouts, _) in enumerate(told)]
-    if len(first) <= SHARDS_MAX or len(set(told)) > len(first) or len({each[0] for each in told}) > 1:
+    labels = [first.setdefault(layouts, rank) for rank, (_, layouts, _) in enumerate(hashes)]
+    if len(first) <= SHARDS_MAX or len(set(hashes)) > len(first) or len({each[0] for each in hashes}) > 1:
         return False
     peers.assign(labels, dict(zip(names, highest([each.size_bytes for each in entries]))))
     return True

@@ -1,7 +1,7 @@
-"""When replicas are compared.
+"""Decides when replicas are compared.
 
-A large state is digested in slices, one in every few steps, and a small one as a whole. The ranks exchange hashes of these digests
-about once a second, and at least once in each pass. Only the ranks that take snapshots know when the next one is due, so the
+A large state is digested in slices, one in every few steps, and a small state as a whole. The ranks exchange hashes of these digests
+about once a second, and at least once in each pass. Only the ranks that take snapshots know when the next snapshot is due, so the
 exchange also carries that interval, and a step may be saved only if all ranks have compared it in full.
 """
 
@@ -22,24 +22,24 @@ from .._overhead.budget import CHECKS, budget, charged
 from .._private_names.torch import REPLICA_CHECK
 from .._state.state import State
 from . import ddp
-from .digest_exchange import Exchange, Pace, Seat
+from .digest_exchange import Exchange, Pace, Participant
 from .digests import Name, Piece, Stacks, Tensors, begin_reading, read, slices, values_in
 from .peers import Peers
 from .replica_verdicts import Verdicts
 
 SMALL_BYTES, SMALL_TENSORS = 4 << 20, 256
 EXCHANGE_NS, PACED_EXCHANGE_NS = 500_000_000, 1_500_000_000  # within the notice that the master gives of an extra snapshot
-FIRST_GAPS = (1, 1, 2)  # steps before each of the first comparisons, which show what the script synchronizes
+FIRST_GAPS = (1, 1, 2)  # steps before each of the first comparisons, which show the tensors that the script synchronizes
 NOTES_SHARE = 0.6  # of the budget for checks, for the digests of a small state between two exchanges
 SLICES_SHARE = 0.35  # likewise, for the slices of a large state
 PACED_PERIOD_MIN = 50  # the default; a user who asks for a shorter pass gets a slice in every step
-WIDE_RANKS_MIN = 65  # From here on, ranks that each hold another shard do not search for single tensors that they share.
+WIDE_RANKS_MIN = 65  # From this world size on, ranks that each hold another shard do not search for single tensors that they share.
 
 
 class ReplicaWatch:
     """Compares replicas during one entry into the training function. All ranks call each method, unless it says otherwise.
 
-    took_ns: what the full comparison of the newest step has cost
+    took_ns: the time that the full comparison of the newest step has taken
     """
 
     def __init__(self, run: RunView, agent: Agent, former: ReplicaWatch | None) -> None:
@@ -47,7 +47,7 @@ class ReplicaWatch:
         self._period = int(dict(agent.checks).get("replicas", 0)) if agent and REPLICA_CHECK.works else 0
         self._verdicts: Verdicts = Verdicts(run, agent, former._verdicts.findings if former and self._period else None)
         self._tensors: Tensors | None = None  # None: nothing is compared
-        self._seat = Seat(Peers(1), 0)
+        self._participant = Participant(Peers(1), 0)
         self._slices: list[list[Piece]] = []  # empty for a small state
         self._rolled = 0  # slices since the last full comparison
         self._pending: Stacks = []  # since the last exchange
@@ -59,7 +59,7 @@ class ReplicaWatch:
         self._slice_ns, self._step_ns = 0, EXCHANGE_NS  # averages
         self._verified = -1  # the newest step that this group has compared in full
         self._exchanged = (run.step, time.monotonic_ns())
-        self._digest_ns = self._exchange_ns = self.took_ns = 0  # the least that the first two have taken
+        self._digest_ns = self._exchange_ns = self.took_ns = 0  # the first two are the shortest times seen
         self._on_nccl = False
         self._uncompared: Tensors | None = None  # training has ended after the last comparison
         if self._period:
@@ -87,13 +87,13 @@ class ReplicaWatch:
 
     def _plan(self) -> None:
         peers = self._verdicts.findings.peers
-        self._seat = Seat(peers, self._run.rank)
+        self._participant = Participant(peers, self._run.rank)
         is_large = sum(peers.sizes.values()) > SMALL_BYTES or len(peers.sizes) > SMALL_TENSORS
         self._slices = slices(peers.sizes, self._period) if is_large else []
 
     @charged(CHECKS)
     def committed(self) -> bool:
-        """Returns whether this step may be saved. It does not return if replicas differ."""
+        """Returns whether this step may be saved. Does not return if replicas differ."""
         self.took_ns = 0
         if self._tensors and ddp.joins():
             self.close()
@@ -101,7 +101,7 @@ class ReplicaWatch:
             return True
         step, findings = self._run.step, self._verdicts.findings
         whole = not self._slices or findings.peers.comparisons < len(FIRST_GAPS)
-        if findings.dispute and findings.dispute.step < step:  # it stays open through the tail of its step
+        if findings.dispute and findings.dispute.step < step:  # a dispute stays open through the tail of its step
             findings.dispute = None
         disputed = findings.dispute is not None and findings.dispute.step == step
         if disputed:
@@ -117,8 +117,8 @@ class ReplicaWatch:
         return self._verified == step
 
     def replicated(self, bytes_min: int) -> dict[Name, torch.Tensor] | None:
-        """After `committed`, without communication: the tensors that are equal on all ranks. None on all ranks if these are
-        smaller in all, or if no snapshot is due."""
+        """After `committed`, without communication: the tensors that are equal on all ranks. None on all ranks if these tensors
+        total less than `bytes_min`, or if no snapshot is due."""
         peers, tensors, step = self._verdicts.findings.peers, self._tensors, self._run.step
         if not (tensors and self._verified == step and self._is_saved(step)):
             return None
@@ -129,7 +129,7 @@ class ReplicaWatch:
         return {name: tensor for name in sizes if (tensor := tensors.get(name)) is not None}
 
     def barrier(self) -> None:
-        """On the backend of the comparisons."""
+        """Waits for all ranks, on the backend of the comparisons."""
         self._exchange({}, self._run.step, waits=True)
 
     def _remember(self) -> None:
@@ -150,14 +150,14 @@ class ReplicaWatch:
         self._verdicts.writes.before_update()
 
     def _digests(self) -> dict[Piece, int]:
-        return read(self._tensors.digests(map(Piece, self._seat.compared))) if self._tensors else {}
+        return read(self._tensors.digests(map(Piece, self._participant.compared))) if self._tensors else {}
 
     def _is_saved(self, step: int) -> bool:
         return step == self._run.extra_snapshot or any(step % interval == 0 for interval in self._intervals)
 
     @charged(CHECKS)
     def before_wait(self) -> None:
-        """Ahead of the update, so that an exchange needs no wait of its own. It has the slices of earlier commits."""
+        """Begins a due exchange ahead of the update, so that it needs no wait of its own. It covers the slices of earlier commits."""
         step = self._run.step + 1
         if self._tensors and self._slices and step >= self._due and not (self._sent or ddp.joins()):
             self._sent = self._exchange(self._take_pending(), step)
@@ -171,7 +171,7 @@ class ReplicaWatch:
         if step % self._stride == 0:
             pieces = self._slices[self._rolled % len(self._slices)]
             self._rolled += 1
-            self._pending += begin_reading(tensors.digests(piece for piece in pieces if piece.name in self._seat.compared))
+            self._pending += begin_reading(tensors.digests(piece for piece in pieces if piece.name in self._participant.compared))
             self._slice_ns += (budget.checks_ns() - began - self._slice_ns) // min(self._rolled, len(self._slices))
         if self._sent or step >= self._due:
             exchange, self._sent = self._sent or self._exchange(self._take_pending(), step, waits=True), None
@@ -192,7 +192,7 @@ class ReplicaWatch:
     def _compare_all(self, tensors: Tensors, at_commit: bool) -> None:
         findings, began = self._verdicts.findings, time.monotonic_ns()
         peers = findings.peers
-        pieces = [Piece(name) for name in tensors.names() if name in self._seat.compared or name not in peers.labels]
+        pieces = [Piece(name) for name in tensors.names() if name in self._participant.compared or name not in peers.labels]
         if not peers.comparisons and self._has_only_shards(tensors, pieces):
             pieces = []
         self._verdicts.writes.begin(tensors, self._run.step)
@@ -232,13 +232,13 @@ class ReplicaWatch:
         intervals = frozenset({int(self._agent.save_every)} - {0})
         pace = Pace(intervals, gap, stride, self._run.gradients.affordable_stride())
         device = torch.device("cuda") if self._on_nccl else there()
-        exchange = Exchange(self._seat, digests, pace, device)
+        exchange = Exchange(self._participant, digests, pace, device)
         if waits:
             exchange.wait()
         if waits and device.type == "cuda":
             completion.arrived()
         self._exchanged = (step, time.monotonic_ns())
-        if waits:  # the least leaves out the wait for slower ranks
+        if waits:  # the minimum leaves out the wait for slower ranks
             self._exchange_ns = min(self._exchanged[1] - began, self._exchange_ns or self._exchanged[1] - began)
         return exchange
 
@@ -256,7 +256,7 @@ class ReplicaWatch:
             notes.write(step, self._digests(), left)
 
     def last(self) -> None:
-        """No step follows in this group. It does not return if replicas differ."""
+        """No step follows in this group. Does not return if replicas differ."""
         if self._tensors and self._run.begun and self._verified != self._run.step:
             self._compare_all(self._tensors, at_commit=False)
 
@@ -272,7 +272,7 @@ class ReplicaWatch:
         return bool(tensors and not verdicts.findings.peers.parted and verdicts.writes.are_regular(tensors, self._run.step))
 
     def leaves(self, held: int) -> None:
-        """Called by one rank. If the job is ending, it leaves its digests for the rank that saves the state."""
+        """Called by one rank. If the job is ending, this rank leaves its digests for the rank that saves the state."""
         self._verdicts.findings.overwritten = bool(self._tensors and held < 0 and self._run.gradients.awaits_replay())
         if self._tensors and held > max(0, self._verified) and self._agent.halts(self._run.generation):
             self._note(held, left=True)

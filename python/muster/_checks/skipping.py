@@ -1,10 +1,10 @@
-"""Keeps steps from changing the model: one whose loss spikes, one with a bad batch, and those that a rollback leaves out.
+"""Keeps steps from changing the model: a step whose loss spikes, a step with a bad batch, and the steps that a rollback leaves out.
 
 `Samples` leaves out the batches of `Form.skipped`, so that later steps get later data. Any other loop counts its steps, epochs and
 batches together, and a framework derives its schedule, its evaluations and its end from those counts. There a skipped batch keeps its
 step, and all ranks drop the update, as they do for a spike.
 
-Ranks agree by one small all-reduce before the update. A step has it only if the user has asked for a remedy, or if it is skipped.
+Ranks agree by one small all-reduce before the update. It runs only if the user has asked for a remedy, or if the step is skipped.
 """
 
 from __future__ import annotations
@@ -35,9 +35,9 @@ TOO_LATE = "--on-loss-spike skip needs run.report(loss) before the step of a reg
 
 
 class _Sums(NamedTuple):
-    """What ranks add up.
+    """The values that the ranks add up.
 
-    losses: the number of ranks that know a loss, over which the next three are summed
+    losses: the number of ranks that know a loss, over which `loss`, `units` and `share` are summed
     bad: the number of ranks with a bad batch
     shifting: the number of ranks that use `Samples`
     """
@@ -55,7 +55,7 @@ class Skipping:
 
     budget: the number of bad batches that the run may skip
     acts: a spike has a remedy
-    loss_ahead: set by an adapter that reports the loss after the update; returns it before
+    loss_ahead: set by an adapter that reports the loss after the update; returns the loss before the update
     samples: the script's `Samples`, if it has one
     """
 
@@ -103,12 +103,12 @@ class Skipping:
         self._share = share
 
     def stands_in(self, error: Exception) -> None:
-        """The step has a stand-in for a batch that could not be loaded."""
+        """The step has a substitute for a batch that could not be loaded."""
         warn(f"rank {self._run.rank} could not load a batch:\n{bad_batches.traceback_of(error)}")
         self._error = error
 
     def batches(self, loader: Iterable[Any]) -> Iterator[Any]:
-        """As `iter(loader)`, with stand-ins for bad batches."""
+        """As `iter(loader)`, with substitutes for bad batches."""
         batches = iter(loader)
         if not self._agent or isinstance(batches, GeneratorType) or isinstance(getattr(loader, "batch_sampler", None), Samples):
             return batches
@@ -127,7 +127,7 @@ class Skipping:
         return bool(self.acts or self.budget or any(self._run.step in steps for steps in self._left_out))
 
     def before_update(self) -> None:
-        """Called by all ranks before the step's first update, or at its commit if it has none."""
+        """Called by all ranks before the step's first update, or at the commit of a step without an update."""
         run = self._run
         if self._agreed or not self.communicates():
             return
@@ -154,10 +154,10 @@ class Skipping:
             if sums.losses:
                 self._judge(sums, can_drop=False)
         if self._is_skipped:
-            self._run.loss = None  # one that is not finite would cause another rollback
+            self._run.loss = None  # a loss that is not finite would cause another rollback
 
     def committed(self) -> Callable[[float], None] | None:
-        """Returns what takes the step's loss, if this rank is to report its spike."""
+        """Returns the function that takes the step's loss, if this rank is to report a spike."""
         run, watch = self._run, None
         if run.rank == 0 and self._has_loss and not (self.acts or self._is_skipped):
             self._report = self._report or SpikeReport(self._agent, run.generation, os.path.join(self._agent.folder, "losses"))
@@ -174,8 +174,8 @@ class Skipping:
 
     def _add_up(self) -> _Sums:
         run = self._run
-        known = (0, 0, 0, 0) if self._loss is None else (1, self._loss, self._units, self._share_of(run.step))
-        values = [*known, self._error is not None, self.samples is not None]
+        of_loss = (0, 0, 0, 0) if self._loss is None else (1, self._loss, self._units, self._share_of(run.step))
+        values = [*of_loss, self._error is not None, self.samples is not None]
         if run.world_size > 1:
             sums = torch.tensor(values, dtype=torch.float64, device=run.device if dist.get_backend() == "nccl" else "cpu")
             dist.all_reduce(sums)
@@ -232,8 +232,8 @@ class Skipping:
             self._tell_bad_batch(step, self._error, inPlace="true")
 
     def survives(self, error: BaseException) -> bool:
-        """The training function has raised. If that is a bad batch of `Samples`, waits for the master to end the group and to leave
-        the batch out of the next."""
+        """The training function has raised. If the cause is a bad batch of `Samples`, waits for the master to end the group
+        and to leave the batch out of the next group."""
         step = bad_batches.step_of(error)
         if step is None or self._agent.halts(self._run.generation):
             return False
@@ -241,7 +241,7 @@ class Skipping:
             warn(bad_batches.HINT)
             return False
         self._tell_bad_batch(step, error)
-        traceback.clear_frames(error.__traceback__)  # they would keep the loader's workers alive
+        traceback.clear_frames(error.__traceback__)  # the frames would keep the loader's workers alive
         return bool(self._agent.wait_for_end(self._run.generation, None))
 
     def _where(self, step: int) -> str:

@@ -23,7 +23,7 @@ def report(agent: Connection, generation: int | None, kind: str, step: int, spik
 class SpikeReport:
     """Reports the first spike of each episode.
 
-    path: of a file in which the history outlives this process and its group; None to keep it in memory
+    path: a file in which the history outlives this process and its group; None keeps the history in memory
     remark: why the remedy that the user has asked for does not apply
     """
 
@@ -38,7 +38,7 @@ class SpikeReport:
                 self._detector.load(history)
 
     def after(self, step: int, loss: float, units: float = 0, share: float = 1) -> None:
-        """Takes the loss of a finished step. One that is not finite has a report of its own."""
+        """Takes the loss of a finished step. A loss that is not finite has a report of its own."""
         if step < self._step:  # the script trains another model
             self._detector, self._judged = SpikeDetector(), 0
         self._step = step
@@ -53,7 +53,7 @@ class SpikeReport:
             self.save()
 
     def save(self) -> None:
-        """Without room for the file, the next group only has another warm-up."""
+        """Without room for the file, the next group's detector only starts with an empty history."""
         if self._path:
             with contextlib.suppress(OSError), open(self._path, "wb") as file:
                 pickle.dump((self._judged, self._detector.state()), file)

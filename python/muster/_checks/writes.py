@@ -1,4 +1,4 @@
-"""Counts how often code changes each parameter in place. Ranks with different counts differ by the script's work, and by no fault."""
+"""Counts how often code changes each parameter in place. Different counts on two ranks show the script's work, not a fault."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from .digests import Tensors
 class Writes:
     """The counts of one rank in one group.
 
-    PyTorch counts all operations but those through `.data`. While steps are redone because of a difference, its elements are
+    PyTorch counts all operations but those through `.data`. While steps are redone because of a difference, the differing elements are
     therefore watched too, from the end of each update to the beginning of the next.
     """
 
@@ -28,7 +28,7 @@ class Writes:
         self._hook: Any = None
 
     def begin(self, tensors: Tensors, step: int) -> None:
-        """Only the first call counts. It follows a step, since a restore and DDP's constructor write only on some ranks."""
+        """Only the first call counts. That call follows a step, since a restore and DDP's constructor write only on some ranks."""
         if not self._versions:
             self._versions, self._first_step = tensors.versions(), step
 
@@ -52,7 +52,7 @@ class Writes:
         self._bits = self._read()
 
     def before_update(self) -> None:
-        """A change of a single bit does not count, since a memory cell that is stuck makes such."""
+        """A change of a single bit does not count, since a stuck memory cell causes such changes."""
         bits, self._bits = self._bits, None
         if self._watched and bits is not None and bin(bits ^ self._read()).count("1") > 1:
             self._seen[self._watched[1].split.name.parameter] += 1
