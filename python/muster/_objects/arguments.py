@@ -1,7 +1,7 @@
 """Keeps the script's arguments, which may be secrets, out of its saved state.
 
-A *stand-in* is a string with the digest of an argument. The process that loads the state has arguments of its own, and finds the
-value among them."""
+A *placeholder* (`stand_in`) is a string with the digest of an argument. The process that loads the state finds the value among
+its own arguments."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ def is_stand_in(value: Any) -> bool:
 
 
 class Arguments:
-    """Those of this process: each word, and the value of `--name=value` or `name=value`.
+    """The arguments of this process: each word, and the value of `--name=value` or `name=value`.
 
-    has_changed: a stand-in was revealed for an argument that this process lacks"""
+    has_changed: a placeholder was revealed for an argument that this process lacks"""
 
     def __init__(self) -> None:
         words = {each for word in sys.argv[1:] for each in (word, word.partition("=")[2]) if each}
@@ -37,20 +37,20 @@ class Arguments:
         return type(value) is str and value in self._stand_ins
 
     def hide(self, value: Any, depth: int = 0) -> Any:
-        """Returns settings with stand-ins for the arguments in them. Only what has one is copied."""
+        """Returns settings with placeholders for the arguments in them. Only a container with an argument is copied."""
         if type(value) is str:
             return self._stand_ins.get(value, value)
         return _with(value, {name: self.hide(each, depth + 1) for name, each in _entries(value, depth).items()})
 
     def reveal(self, value: Any, own: Any, depth: int = 0) -> Any:
-        """The inverse.
+        """The inverse of `hide`.
 
         own: the same settings in this process, which apply where an argument has changed"""
         if is_stand_in(value):
             self.has_changed |= value not in self._words
             return self._words.get(value, own)
-        others = _entries(own, depth)
-        return _with(value, {name: self.reveal(each, others.get(name), depth + 1) for name, each in _entries(value, depth).items()})
+        own_entries = _entries(own, depth)
+        return _with(value, {name: self.reveal(each, own_entries.get(name), depth + 1) for name, each in _entries(value, depth).items()})
 
 
 def _is_settings(value: Any) -> bool:

@@ -1,6 +1,6 @@
 """Tensors and NumPy arrays as nodes. Their memory is compared, because a write through `.data` leaves no other trace.
 
-Reading a GPU's memory waits for it. There a sweep relies on version counters, and only a deep one reads.
+Reading a GPU's memory waits for the GPU. There a sweep relies on version counters, and only a deep sweep reads.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ OPTIMIZER_BYTES_MAX = 1 << 20
 
 
 def is_array(value: Any) -> bool:
-    """Whether it is a tensor or an array whose bytes are its value."""
+    """Whether the value is a tensor or an array whose bytes are its value."""
     if type(value) in (torch.Tensor, torch.nn.Parameter):
         return bool(is_dense(value) and (value.data_ptr() or not value.numel()))
     return type(value) is getattr(sys.modules.get("numpy"), "ndarray", None) and not value.dtype.hasobject
@@ -41,7 +41,8 @@ def clone(array: Any) -> Any:
 
 
 def overwritten(own: Any, saved: Any) -> Any:
-    """In place if possible, since other code may refer to the tensor or array. A tensor's version counter shows the write."""
+    """Returns the saved value, written into `own` if possible, since other code may refer to the tensor or array. A tensor's version
+    counter shows the write."""
     if own is None or (own.shape, own.dtype, getattr(own, "device", None)) != (saved.shape, saved.dtype, getattr(saved, "device", None)):
         return saved
     if not (own == saved).all():
@@ -62,7 +63,7 @@ def sampling_stride(elements: int) -> int:
 
 
 def fingerprint(array: Any) -> int:
-    """Returns a checksum of all elements of a small array, or of samples of a large one. It is independent of device and layout."""
+    """Returns a checksum of all elements of a small array, or of samples of a large array. It is independent of device and layout."""
     count = array.numel() if torch.is_tensor(array) else array.size
     stride = sampling_stride(count)
     if not torch.is_tensor(array):
@@ -85,13 +86,13 @@ def _small_content(array: Any) -> bytes | None:
 def _whole_sum(array: Any) -> int | None:
     if not torch.is_tensor(array):
         return zlib.crc32(array.tobytes())
-    found = checksum(array)
-    return None if found is None else int(found)
+    total = checksum(array)
+    return None if total is None else int(total)
 
 
 class Array(Node):
-    """is_copied: its baseline is kept, so that a first change can be undone
-    is_summed: a deep sweep reads all of it
+    """is_copied: the array's baseline is kept, so that a first change can be undone
+    is_summed: a deep sweep reads the whole array
     is_quiet: as for `Node`
     """
 
@@ -105,7 +106,7 @@ class Array(Node):
         self._array, self._has_moved, self._is_rewritten = array, not is_array(array) and array is not None, False
         self._content = _small_content(array) if is_array(array) and not self.is_quiet else None
         if is_array(array):
-            self._version, self._print = version_of(array), fingerprint(array)
+            self._version, self._fingerprint = version_of(array), fingerprint(array)
             self._sum = _whole_sum(array) if self._is_summed else None
 
     def _differs(self, deep: bool) -> bool:
@@ -113,7 +114,7 @@ class Array(Node):
         before, self._version = self._version, version_of(array)
         is_written = before != self._version
         looks = deep or (is_written and not self._is_rewritten)
-        if not is_array(array) or ((looks or _is_quick(array)) and fingerprint(array) != self._print):
+        if not is_array(array) or ((looks or _is_quick(array)) and fingerprint(array) != self._fingerprint):
             return True
         if looks and (is_written if self._sum is None else _whole_sum(array) != self._sum):
             return True
@@ -125,7 +126,7 @@ class Array(Node):
         content = None if self._has_moved else _small_content(self._array)
         if content is None or not self.is_quiet:
             return content is not None and content == self._content
-        return zlib.crc32(content) == self._print  # a dataset's samples are not kept twice
+        return zlib.crc32(content) == self._fingerprint  # a dataset's samples are not kept twice
 
     def changes(self, deep: bool) -> dict[Any, Any]:
         if self._is_untouched():
@@ -134,7 +135,7 @@ class Array(Node):
         return {"": _alias(self._array)} if self._has_moved else {}
 
     def on_gpu(self) -> torch.Tensor | None:
-        """The tensor, if it has not been seen to change, and a look at it would wait for a GPU."""
+        """The tensor, if it has not been seen to change, and reading it would wait for a GPU."""
         array = self._array
         return array if not self._has_moved and torch.is_tensor(array) and array.is_cuda and is_array(array) else None
 
@@ -156,9 +157,9 @@ class Array(Node):
 
 
 class Buffer(Array):
-    """A buffer of a layer that `run.restore` has. `Rollback` undoes what an interrupted step has done to it.
+    """A buffer of a layer that `run.restore` covers. `Rollback` undoes the changes of an interrupted step to the buffer.
 
-    is_persistent: a new rank gets that of another one, unless its record has it
+    is_persistent: a new rank gets another rank's buffer, unless its own record has the buffer
     """
 
     def __init__(self, buffers: dict[str, Any], name: str, is_summed: bool, is_persistent: bool = True) -> None:
@@ -168,13 +169,13 @@ class Buffer(Array):
 
     def digest(self) -> tuple[int, int | None] | None:
         """Returns the checksums of the baseline, if the buffer is persistent."""
-        return (self._print, self._sum) if self._is_persistent and is_array(self._array) and not self._has_moved else None
+        return (self._fingerprint, self._sum) if self._is_persistent and is_array(self._array) and not self._has_moved else None
 
     def on_gpu(self) -> torch.Tensor | None:
         return super().on_gpu() if self._buffers.get(self._name) is self._array else None
 
     def pin(self) -> None:
-        """It is recorded although it has not changed."""
+        """Has the buffer recorded although it has not changed."""
         self._has_moved = True
 
     def changes(self, deep: bool) -> dict[Any, Any]:
@@ -202,7 +203,7 @@ class Buffer(Array):
 class OptimizerState(Node):
     """The state of an optimizer that shares its work among the ranks, as Muon does.
 
-    is_own: it has been seen to differ between the ranks
+    is_own: the state has been seen to differ between the ranks
     """
 
     def __init__(self, read: Callable[[], torch.optim.Optimizer]) -> None:
@@ -232,9 +233,9 @@ class OptimizerState(Node):
         self._read().state.update({parameter: state for parameter, state in zip(self._parameters(), value) if state})
 
     def revert(self, key: Any) -> None:
-        """`run.restore` has done so."""
+        """`run.restore` has reverted the state already."""
 
 
 def _alias(array: Any) -> Any:
-    """Another object, which is copied by value."""
+    """Returns another object on the same memory, so that the array is copied by value and not as its path."""
     return UNCOPYABLE if not is_array(array) else array.detach() if torch.is_tensor(array) else array.view()

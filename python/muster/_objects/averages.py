@@ -1,4 +1,4 @@
-"""Names the tensors of the models beside the trained one, such as a moving average, for `muster checkpoints export`.
+"""Names the tensors of further models than the trained one, such as a moving average, for `muster checkpoints export`.
 
 The results refer to memory that the same record has anyway, and `torch.save` writes each storage once.
 """
@@ -18,7 +18,7 @@ Tensors = Dict[str, torch.Tensor]
 
 
 def of_modules(modules: Mapping[str, torch.nn.Module]) -> dict[str, Tensors]:
-    """Leaves out those of which a rank has only shards."""
+    """Leaves out the modules of which a rank has only shards."""
     whole = {name: each for name, each in modules.items() if _is_whole(each)}
     return {name: {key: each for key, each in model.state_dict().items() if torch.is_tensor(each)} for name, model in whole.items()}
 

@@ -1,4 +1,4 @@
-"""Confirms on the GPU that the script's constant tensors are still constant. To look at them would make the host wait."""
+"""Confirms on the GPU that the script's constant tensors are still constant. Reading them would make the host wait."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from .arrays import Array
 
 
 class Constants:
-    """The tensors on the current GPU that the last look has found unchanged."""
+    """The tensors on the current GPU that the last sweep has found unchanged."""
 
     def __init__(self) -> None:
         self._places: dict[str, Any] = {}  # by path
@@ -21,12 +21,12 @@ class Constants:
         self._doubt: Reading | None = None
 
     def note(self, nodes: Mapping[str, Any]) -> None:
-        """After a look at all nodes."""
+        """Called after a sweep of all nodes."""
         tensors = _on_gpu(nodes)
         self._places, self._sums, self._doubt = _places(tensors), _sums(tensors), None
 
     def check(self, nodes: Mapping[str, Any]) -> tuple[set[str], torch.Tensor | None] | None:
-        """Returns their paths, and a boolean on the GPU that is true if one has changed after all. None: they need a look."""
+        """Returns the tensors' paths, and a boolean on the GPU that is true if a tensor has changed. None: the host must read them."""
         tensors = _on_gpu(nodes)
         if _places(tensors) != self._places or (self._doubt and self._doubt.get()):
             return None

@@ -1,6 +1,6 @@
-"""Slots as bytes. An object of the baseline is written as its path, so identities survive; a newer one is copied.
+"""State slots as bytes. An object of the baseline is written as its path, so identities survive; a newer object is copied.
 
-A *small* copy goes into the record of the rank. A *large* one is assumed to be the same on all ranks and travels with the model;
+A *small* copy goes into the record of the rank. A *large* copy is assumed to be the same on all ranks and travels with the model;
 the record has only its fingerprint.
 """
 
@@ -33,20 +33,20 @@ from .tensor_batch import TensorBatch, layouts_of
 VALUE_BYTES_MAX = 512 << 10  # of a small copy
 RECORD_BYTES_MAX = 2 << 20  # of all tensors that change in place, and again of all other small copies
 OBJECTS_MAX = 20_000  # in a small copy
-LARGE_BYTES_MAX, LARGE_OBJECTS_MAX = 32 << 20, 500_000  # in a large one, beside its arrays
+LARGE_BYTES_MAX, LARGE_OBJECTS_MAX = 32 << 20, 500_000  # in a large copy, without its arrays
 CHUNK = 64  # entries of a long list, which are pickled once
-BLOCK = 16 * CHUNK  # entries whose chunks are then kept as one
+BLOCK = 16 * CHUNK  # entries whose chunks are then kept as one chunk
 UNREAD_MAX = 512  # small tensors that stay on their GPU; more of them are cheaper to read together
-BY_NAME = (type, types.FunctionType, types.BuiltinFunctionType)  # how pickle writes these
-LARGE = b"L"  # begins a fingerprint, and no pickle
+BY_NAME = (type, types.FunctionType, types.BuiltinFunctionType)  # pickle writes these by name
+LARGE = b"L"  # the first byte of a fingerprint; no pickle begins with it
 
 Slots = Tuple[Slot, ...]  # several if they share a new object
 Large = Dict[Slots, List[Any]]  # a pickle, and the arrays that it refers to
 
 
 class Copy(NamedTuple):
-    """entries: pickles of the small copies, and fingerprints of the large ones
-    uncopied: slots that have changed, and have no copy
+    """entries: pickles of the small copies, and fingerprints of the large copies
+    uncopied: state slots that have changed, and have no copy
     """
 
     entries: dict[Slots, bytes]
@@ -65,10 +65,10 @@ class _Chunk(NamedTuple):
 
 
 class Copier:
-    """Copies the slots that differ from one baseline, through all steps.
+    """Copies the state slots that differ from one baseline, through all steps.
 
     reads_gpus: False if the caller saves the large copies itself. Tensors on a GPU then count as large, and no fingerprint is made
-    kinds: the classes of the objects that it has copied
+    kinds: the classes of the objects copied so far
     """
 
     def __init__(self, paths: Mapping[int, str], reads_gpus: bool = True) -> None:
@@ -83,42 +83,42 @@ class Copier:
         self._one_array = _Writer(self, 0).dumps(torch.zeros(1, device="cpu"))  # the pickle of any large tensor
 
     def copy(self, changes: Mapping[Slot, Any], reused: Mapping[Slots, bytes] | None = None, deep: bool = False) -> Copy:
-        """reused: entries whose large copies are not made anew; if given, no array is held
+        """reused: entries whose large copies are not made again; if given, no array is held
         deep: old entries of long lists are pickled again"""
         if not (changes or self._held or self.used or self._batch.tensors):
             return Copy({}, {}, [])
         kept = {slots: entry for slots, entry in (reused or {}).items() if entry.startswith(LARGE) and slots[0] in changes}
         held: dict[Any, Any] = {}
-        found, room = Copy(kept, {}, []), RECORD_BYTES_MAX
+        result, room = Copy(kept, {}, []), RECORD_BYTES_MAX
         read = changes if self._reads_gpus else {slot: value for slot, value in changes.items() if not _is_on_gpu(value)}
-        self._copy_tensors(read, found, held if reused is None else None)
-        skipped = {slot for slots in found.entries for slot in slots}
+        self._copy_tensors(read, result, held if reused is None else None)
+        skipped = {slot for slots in result.entries for slot in slots}
         self.chunks, self.used = {} if deep else self.used, {}
         pickled, uncopied = self._pickled({slot: value for slot, value in changes.items() if slot not in skipped})
-        found.uncopied.extend(uncopied)
+        result.uncopied.extend(uncopied)
         for slots, (raw, writer) in pickled.items():
             if writer and (writer.arrays or writer.count > OBJECTS_MAX or len(raw) > min(VALUE_BYTES_MAX, room)):
                 stamped = [(each, (arrays.version_of(each), arrays.fingerprint(each))) for each in writer.arrays if self._reads_gpus]
-                found.large[slots] = [raw, *([self._hold(*each, held) for each in stamped] if reused is None else writer.arrays)]
+                result.large[slots] = [raw, *([self._hold(*each, held) for each in stamped] if reused is None else writer.arrays)]
                 raw = _fingerprint(raw, [stamp[1] for _, stamp in stamped])
-            found.entries[slots] = raw
+            result.entries[slots] = raw
             room -= len(raw)
         self.used = {**self.chunks, **self.used} if reused is not None else self.used
         self._held = held if reused is None else self._held
-        return found
+        return result
 
-    def _copy_tensors(self, changes: Mapping[Slot, Any], found: Copy, held: dict[Any, Any] | None) -> None:
-        """Adds those of the baseline that have changed in place."""
+    def _copy_tensors(self, changes: Mapping[Slot, Any], result: Copy, held: dict[Any, Any] | None) -> None:
+        """Adds the tensors of the baseline that have changed in place."""
         slots = sorted(slot for slot, value in changes.items() if type(value) is torch.Tensor and slot[1] == "")
         tensors = [changes[slot] for slot in slots]
         if layouts_of(tensors) != self._batch.layouts:
             self._batch = TensorBatch(tensors, VALUE_BYTES_MAX, RECORD_BYTES_MAX)
         self._batch.read(tensors)
-        found.entries.update({(slots[at],): raw for at, raw in self._batch.pickles.items()})
+        result.entries.update({(slots[at],): raw for at, raw in self._batch.pickles.items()})
         for at, stamp in self._batch.stamps.items():
-            if (slots[at],) not in found.entries:
-                found.large[slots[at],] = [self._one_array, tensors[at] if held is None else self._hold(tensors[at], stamp, held)]
-                found.entries[slots[at],] = _fingerprint(self._one_array, [stamp[1]])
+            if (slots[at],) not in result.entries:
+                result.large[slots[at],] = [self._one_array, tensors[at] if held is None else self._hold(tensors[at], stamp, held)]
+                result.entries[slots[at],] = _fingerprint(self._one_array, [stamp[1]])
 
     def _pickled(self, changes: Mapping[Slot, Any]) -> tuple[dict[Slots, tuple[bytes, _Writer | None]], list[Slot]]:
         pickled: dict[Slots, tuple[bytes, _Writer | None]] = {}
@@ -177,7 +177,7 @@ def _is_on_gpu(value: Any) -> bool:
 
 
 def _searched(value: Any) -> Any:
-    """For GPU tensors."""
+    """The part of a value that is searched for GPU tensors."""
     return value.entries if type(value) is Content else value
 
 
@@ -189,7 +189,7 @@ class _Output(io.BytesIO):
 
 
 class Writer(records._Pickler):
-    """Copies the objects that training has made. A subclass writes those that a walk has found as their paths."""
+    """Copies the objects that training has made. A subclass writes the objects that a walk has found as their paths."""
 
     def reducer_override(self, value: Any) -> Any:
         kind = type(value)
@@ -203,8 +203,8 @@ class Writer(records._Pickler):
 
 
 class _Writer(Writer):
-    """room: for the bytes of arrays; the others are listed in `arrays`
-    new: the mutable objects that it has copied, by address
+    """room: the bytes of arrays that may go into the pickle; further arrays are listed in `arrays`
+    new: the mutable objects copied so far, by address
     """
 
     entries_max = CHUNK
@@ -220,7 +220,7 @@ class _Writer(Writer):
         self.count = 0
 
     def dumps(self, value: Any, others: tuple[Any, ...] = (), on_host: readback.Contents = records._Pickler.on_host) -> bytes:
-        """others: their GPU tensors are read together with those of the value, unless some are `on_host` already"""
+        """others: values whose GPU tensors are read together with those of the value, unless some are `on_host` already"""
         self.root, self.on_host = [_searched(value), () if on_host else others], on_host
         self.dump(value)
         return self._out.getvalue()
@@ -274,7 +274,7 @@ class _Writer(Writer):
 
     def _chunks(self, entries: list[Any]) -> tuple[Any, ...]:
         """Pickles a list in chunks, so that only the new entries are pickled if it grows in each step."""
-        copier, found = self._copier, []
+        copier, chunks = self._copier, []
         if len(entries) > LARGE_OBJECTS_MAX:
             raise pickle.PicklingError("it is too long")
         blocked = (len(entries) - 1) // BLOCK * BLOCK
@@ -287,9 +287,9 @@ class _Writer(Writer):
                 self.count += writer.count if start < blocked else writer.count // CHUNK
             if len(part) >= CHUNK:
                 copier.used[key] = chunk
-            found.append((chunk.pickled, len(self.arrays)))
+            chunks.append((chunk.pickled, len(self.arrays)))
             self.arrays += chunk.arrays
-        return tuple(found)
+        return tuple(chunks)
 
     def reducer_override(self, value: Any) -> Any:
         kind = type(value)
@@ -338,13 +338,13 @@ class _Reader(pickle.Unpickler):
 def values_of(slots: Slots, raw: bytes, objects: Mapping[str, Any], large: list[Any]) -> list[Any]:
     """The inverse of a copy.
 
-    large: the arrays that it refers to"""
+    large: the arrays that the copy refers to"""
     value = _Reader(raw, objects, large).load()
     return list(value) if len(slots) > 1 else [value]
 
 
 def trial_loads(copy: Copy, objects: Mapping[str, Any]) -> dict[Slots, Callable[[], object]]:
-    """Returns what unpickles each entry without a copy of its arrays."""
+    """Returns for each entry a function that unpickles it without copying its arrays."""
     parts = {slots: copy.large.get(slots, [entry]) for slots, entry in copy.entries.items()}
     whole = {slots: each for slots, each in parts.items() if not each[0].startswith(LARGE)}
     return {slots: functools.partial(_Reader.load, _Reader(raw, objects, large, lambda each: each)) for slots, (raw, *large) in whole.items()}

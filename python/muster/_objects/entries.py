@@ -20,13 +20,13 @@ class Entries(Node):
     """Keeps a shallow copy of each entry that is a dict, a list or an object of the script. An edit is written into the entry itself,
     which other containers may share.
 
-    count: of the entries that it follows
+    count: the number of entries that are followed
     """
 
     is_quiet = True
 
     def __init__(self, entries: list[Any], count_max: int) -> None:
-        """count_max: of a longer container only samples are followed, and an edit cannot be restored"""
+        """count_max: in a longer container only some entries are followed, and an edit cannot be restored"""
         self._is_whole = len(entries) <= count_max
         self._holders = _holders(entries if self._is_whole else entries[:: len(entries) // CHUNK])
         self._base = [each.copy() for each in self._holders]

@@ -36,26 +36,26 @@ from .walker import FROZEN_DICTS, Walker, unused
 
 ENTRIES_MAX = 1024  # of a container whose entries are walked
 EDITED_MAX = 100_000  # entries of all longer containers together, whose fields are followed
-REFERENCES_MAX = 10_000  # in the containers that each sweep compares; those that are farther from the roots are quiet
-ARRAYS_MAX = 512  # that each sweep looks into; likewise, and so are those in a list of samples
+REFERENCES_MAX = 10_000  # in the containers that each sweep compares; containers farther from the roots are quiet
+ARRAYS_MAX = 512  # that each sweep reads; further arrays are quiet, and so are the arrays in a list of samples
 COPIED_BYTES_MAX, ALL_COPIED_BYTES_MAX = 1 << 20, 32 << 20
 SUMMED_BYTES_MAX = 256 << 20  # of all arrays
 
 OF_LAYERS = frozenset(vars(torch.nn.Module()))
 OF_OPTIMIZERS = ("state", "param_groups", "defaults", "_opt_called", "_step_count")
-OF_SAMPLERS = ("epoch", "_epoch", "seed")  # the position in the data has them
+OF_SAMPLERS = ("epoch", "_epoch", "seed")  # the position in the data restores these attributes
 
 
 class Roots(NamedTuple):
-    """What an adapter knows about a script's objects. All modules of the script, and its running functions, are added to it.
+    """What an adapter knows about a script's objects. All modules of the script, and its running functions, are further roots.
 
     objects: by names that are the same in every process
-    models, optimizers, restored: `run.restore` or the adapter has their tensors, and all the state of the last
-    ignored: by name in `objects`, further attributes that the adapter has
+    models, optimizers, restored: `run.restore` or the adapter restores their tensors, and the whole state of `restored`
+    ignored: by name in `objects`, further attributes that the adapter restores
     pinned: likewise, attributes that are state although the framework assigns them
     settings: objects of the framework, whose numbers count if the script's code assigns an attribute of that name
-    loop: the module whose variables the adapter has, with those of the running functions
-    held: by path, what these variables lead to and the adapter does not record, such as a closure
+    loop: the module whose variables the adapter restores, with those of the running functions
+    held: by path, the objects that these variables lead to and the adapter does not record, such as a closure
     loaders: by path, the script's subclasses of `DataLoader` whose own attributes are state
     """
 
@@ -72,12 +72,12 @@ class Roots(NamedTuple):
 
 
 class Graph(Walker):
-    """Takes the baseline of all that belongs to the script, nearest objects first.
+    """Takes the baseline of all objects that belong to the script, nearest objects first.
 
-    The context of an object is its slot: the node and the key that hold it, if it can be replaced there.
+    The context of an object is its state slot: the node and the key that hold the object, if it can be replaced there.
 
     nodes: by path
-    models: those of the roots
+    models: the models of the roots
     """
 
     tuple_entries_max = ENTRIES_MAX
@@ -101,7 +101,7 @@ class Graph(Walker):
         self._ignored = {f"<{name}>": keys for name, keys in roots.ignored.items()}
         self._assigned: set[str] = set()
         self._copied = self._summed = self._references = self._arrays = self._edited = 0
-        self._samples: tuple[str, ...] = ()  # the beginnings of their paths
+        self._samples: tuple[str, ...] = ()  # the path prefixes of the lists of samples
         self._walk(roots)
 
     def _walk(self, roots: Roots) -> None:
@@ -203,7 +203,7 @@ class Graph(Walker):
 
     def _add_cell(self, path: str, cell: Any) -> None:
         node = self._add_attributes(path, lambda: dict(zip(["cell_contents"], gc.get_referents(cell))), lambda key: True, _setter(cell))
-        if path.endswith("<__class__>"):  # each method that calls `super()` has it, and it never changes
+        if path.endswith("<__class__>"):  # each method that calls `super()` has this cell, which never changes
             node.watched = ()
 
     def _add_container(self, path: str, container: Any, slot: Any) -> None:
@@ -297,14 +297,14 @@ class Graph(Walker):
 
 
 def _is_given(value: Any) -> bool:
-    """Whether an attribute of a framework's object holds something that the script has passed, such as a collator."""
+    """Whether an attribute of a framework's object holds an object that the script has passed, such as a collator."""
     kind = type(value)
     is_code = any("__call__" in vars(each) for each in kind.__mro__)
     return not is_wiring(value) and (is_code or issubclass(kind, Dataset) or is_scripts(kind.__module__))
 
 
 def is_copyable_iterator(iterator: Any) -> bool:
-    """Whether it is made of Python's own iterators only, which can be copied together with their position."""
+    """Whether the iterator is made of Python's own iterators only, which can be copied together with their position."""
     kind = type(iterator)
     inner = [each for each in gc.get_referents(iterator) if is_iterator(type(each))]
     is_pickled = kind.__module__ in ("builtins", "itertools") and "__reduce__" in vars(kind)

@@ -15,10 +15,10 @@ KINDS = (itertools.count, itertools.repeat, itertools.islice) if sys.version_inf
 
 
 def reduced(iterator: Any) -> tuple[Any, ...]:
-    """As `__reduce__`, for one of these kinds."""
+    """As `__reduce__`, for one of the `KINDS`."""
     held = gc.get_referents(iterator)[1:]  # the first is its class
     if type(iterator) is itertools.count:
-        # It holds its next number and its step. If it counts a small integer up by 1, only its text shows the number, as `count(5)`.
+        # A `count` holds its next number and its step. If it counts a small integer up by 1, only its repr shows the number, as `count(5)`.
         return itertools.count, (*held,) if len(held) == 2 else (int(repr(iterator)[len("count(") : -1]),)
     if type(iterator) is itertools.repeat:
         times = operator.length_hint(iterator, -1)

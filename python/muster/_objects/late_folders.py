@@ -19,11 +19,11 @@ from .sweep import Slot
 NAMES_MAX = 64
 DATED = re.compile(r"\d{6}|\d\d[-_.:]\d\d[-_.:]\d\d")
 
-Made = Tuple[Tuple[Tuple[Slot, int], str], ...]  # a slot, 1 if it names a file within the folder, and the folder
+Made = Tuple[Tuple[Tuple[Slot, int], str], ...]  # a state slot, 1 if it names a file within the folder, and the folder
 
 
 class LateFolders:
-    """variables: of the script, by name"""
+    """variables: the script's variables, by name"""
 
     def __init__(self, nodes: Mapping[str, Node], variables: Mapping[str, Any]) -> None:
         values = [((name, ""), each) for name, each in variables.items()]
@@ -36,7 +36,7 @@ class LateFolders:
         self._made: Made = ()
 
     def made(self, changed: Collection[Slot]) -> Made:
-        """changed: the slots that differ from the baseline. The storage is asked only when a further slot is among them."""
+        """changed: the state slots that differ from the baseline. The storage is asked only when that set has a new member."""
         if self._missing and not self._changed.issuperset(changed):
             self._changed.update(changed)
             found = sorted((place for place in self._missing if os.path.isdir(self._folders[place])), key=str)
@@ -45,11 +45,11 @@ class LateFolders:
         return self._made
 
     def make(self, made: Made) -> None:
-        """Restored values may name files in the former folder, so both are made."""
+        """Restored values may name files in the former folder, so both folders are made."""
         self._missing.difference_update(place for place, _ in made)
         self._made = tuple(made)
         for folder in {each for place, former in made for each in (former, self._folders.get(place, former))}:
-            with contextlib.suppress(OSError):  # the script's own write will report it
+            with contextlib.suppress(OSError):  # the script's own write will report the error
                 os.makedirs(folder, exist_ok=True)
 
 

@@ -18,20 +18,20 @@ SHADOW_DEPTH = 4
 
 
 class Gone:
-    """The value of a slot that does not exist."""
+    """The value of a state slot that does not exist."""
 
 
-UNCOPYABLE: Any = object()  # the value of a slot that has changed in a way that cannot be recorded
+UNCOPYABLE: Any = object()  # the value of a state slot that has changed in a way that cannot be recorded
 WIRING: Any = object()  # in a baseline, for a value that belongs to the process
 
 
 class Node:
-    """How a sweep learns that it has changed; with none of these, it is asked each time.
+    """The attributes tell a sweep when the node may have changed; a node that sets none of them is asked in each sweep.
 
     watched: a container whose references change whenever the node does
     fixed: keys that this container always has, and whose values do not count
-    ignored: all its keys whose values do not count
-    is_quiet: it is usually data, and so is asked in turn with the like of it, or when `versioned` or `sized` shows a change
+    ignored: all keys of that container whose values do not count
+    is_quiet: the node is usually data, and so is asked in turn with other quiet nodes, or when `versioned` or `sized` shows a change
     """
 
     watched: Any = None
@@ -42,27 +42,27 @@ class Node:
     sized: Any = None  # a container
 
     def changes(self, deep: bool) -> dict[Any, Any]:
-        """The values of the slots that differ from the baseline, by key.
+        """The values of the state slots that differ from the baseline, by key.
 
-        deep: the look may take long"""
+        deep: the comparison may take long"""
         raise NotImplementedError
 
     def write(self, key: Any, value: Any) -> None:
         raise NotImplementedError
 
     def revert(self, key: Any) -> None:
-        """Gives the slot its value of the baseline. Raises LookupError if that was not kept."""
+        """Gives the state slot its value of the baseline. Raises LookupError if that value was not kept."""
         raise LookupError(key)
 
     def rebase(self) -> None:
-        """A group begins. Only nodes that its set-up or `run.restore` may have changed take a new baseline."""
+        """A group begins. Only nodes that the group's set-up or `run.restore` may have changed take a new baseline."""
 
 
 class Attributes(Node):
     """The attributes of an object, a class or a module.
 
-    read: returns them; a dict is also watched and written directly
-    write: sets one, or deletes it for `Gone`
+    read: returns the attributes; a dict is also watched and written directly
+    write: sets an attribute, or deletes it for `Gone`
     pinned: keys that are recorded even if they seem unchanged
     assigned: the names that the script's code assigns. Any other private flag says that a library has prepared its process
     """
@@ -84,13 +84,13 @@ class Attributes(Node):
     def changes(self, deep: bool) -> dict[Any, Any]:
         now, base = dict(self._tracked()), self.base
         moved = {key: value for key, value in now.items() if not is_same(base.get(key, Gone), value)}
-        found = {key: value for key, value in moved.items() if not is_wiring(value)}
+        changes = {key: value for key, value in moved.items() if not is_wiring(value)}
         if any(owner_of(type(value)) is Owner.PROCESS and base.get(key) is not WIRING for key, value in moved.items()):
-            found = {key: value for key, value in found.items() if type(value) is not bool}  # it says that this process has opened that
+            changes = {key: value for key, value in changes.items() if type(value) is not bool}  # such a flag marks the handle as open
         if self.assigned is not None:
-            found = {key: value for key, value in found.items() if type(value) is not bool or key in self.assigned or str(key)[:1] != "_"}
-        found.update({key: Gone for key in base.keys() - now.keys() if base[key] is not WIRING and base[key] is not Gone})
-        return {**found, **{key: self.read()[key] for key in self.pinned if key in self.read()}}
+            changes = {key: each for key, each in changes.items() if type(each) is not bool or key in self.assigned or str(key)[:1] != "_"}
+        changes.update({key: Gone for key in base.keys() - now.keys() if base[key] is not WIRING and base[key] is not Gone})
+        return {**changes, **{key: self.read()[key] for key in self.pinned if key in self.read()}}
 
     def write(self, key: Any, value: Any) -> None:
         values: Any = self.read()
@@ -104,7 +104,7 @@ class Attributes(Node):
             values[key] = value
 
     def accept(self, key: Any) -> None:
-        """The present value becomes that of the baseline."""
+        """The present value becomes the baseline's value."""
         self.base[key] = self.read().get(key, Gone)
 
     def revert(self, key: Any) -> None:
@@ -113,7 +113,7 @@ class Attributes(Node):
 
 
 class Container(Node):
-    """One slot, which is filled in place. The content of a dict is its keys and values in turn."""
+    """One state slot, which is filled in place. The content of a dict is its keys and values in turn."""
 
     def __init__(self, container: Any, is_quiet: bool) -> None:
         self._container, self._kind = container, builtin_of(container)
@@ -158,14 +158,14 @@ class Container(Node):
 
 
 class Content:
-    """The entries of a container. They are copied by value, although the container is one of the baseline."""
+    """The entries of a container. They are copied by value, although the container belongs to the baseline."""
 
     def __init__(self, entries: list[Any]) -> None:
         self.entries = entries
 
 
 class LongContainer(Container):
-    """Usually data. A sweep looks at its length and at samples, and a deep one at all entries. `Entries` looks into them."""
+    """Usually data. A sweep looks at its length and at samples, and a deep sweep at all entries. `Entries` looks inside the entries."""
 
     def __init__(self, container: Any) -> None:
         super().__init__(container, is_quiet=True)
@@ -259,10 +259,10 @@ def _shadow(value: Any, depth: int) -> Any:
 def attributes_of(value: Any) -> dict[str, Any] | None:
     """As `vars`, without a call of the object's `__getattribute__`."""
     try:
-        found = object.__getattribute__(value, "__dict__")
+        attributes = object.__getattribute__(value, "__dict__")
     except AttributeError:
         return None
-    return found if type(found) is dict else None
+    return attributes if type(attributes) is dict else None
 
 
 def builtin_of(container: Any) -> Any:
@@ -271,7 +271,7 @@ def builtin_of(container: Any) -> Any:
 
 
 def content_of(container: Any) -> list[Any]:
-    """The entries, or the keys and values of a dict in turn, without a call of a subclass's methods. It also takes a tuple."""
+    """The entries, or the keys and values of a dict in turn, without a call of a subclass's methods. A tuple is accepted too."""
     if type(container) is list:
         return container.copy()
     kind: Any = tuple if issubclass(type(container), tuple) else builtin_of(container)
@@ -292,6 +292,6 @@ def refill(container: Any, entries: Iterable[Any]) -> None:
 def is_same(one: Any, other: Any) -> bool:
     if one is other or type(one) is not type(other):
         return one is other
-    if type(one) is types.MethodType:  # each access makes another
+    if type(one) is types.MethodType:  # each access makes another method object
         return one.__func__ is other.__func__ and one.__self__ is other.__self__
     return type(one) in PLAIN and bool(one == other)

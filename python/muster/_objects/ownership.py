@@ -1,4 +1,4 @@
-"""Whose state an object is. Only its class and its code are looked at."""
+"""Decides whether an object belongs to the script, a framework or the process. Only the object's class and code count."""
 
 from __future__ import annotations
 
@@ -23,7 +23,8 @@ PLAIN = frozenset((type(None), bool, int, float, complex, str, bytes))
 IMMUTABLE = (*PLAIN, numbers.Number, range, enum.Enum, pathlib.PurePath, torch.dtype, torch.device, torch.Size)
 CONTAINERS = (collections.OrderedDict, dict, list, set, collections.deque, bytearray)
 
-# The objects of libraries, by the beginnings of their modules' names. Those of these only report on the training.
+# The following tuples name the objects of libraries by prefixes of their modules' names.
+# Objects that only report on the training.
 REPORTING = (
     *("logging.", "_io.", "io.", "tqdm.", "rich.", "loguru.", "wandb.", "mlflow.", "tensorboardX.", "huggingface_hub."),
     *("torch.utils.tensorboard.", "torch.profiler."),
@@ -37,7 +38,7 @@ HANDLES = (
     *("torch.distributed.", "torch._C._distributed_c10d.", "torch.utils.hooks."),
     *("torch.cuda.streams.", "torch._dynamo.", "torch.amp.autocast_mode.", "vllm.", "trl.generation."),
 )
-# These write or transform. Training does not depend on what they remember, as it may on a queue.
+# Objects that write or transform. Training does not depend on their state, as it may on a queue's.
 STATELESS = (
     *REPORTING,
     *("contextlib.", "re.", "datasets.", "tokenizers.", "tiktoken.", "evaluate.module."),
@@ -46,7 +47,7 @@ STATELESS = (
     *("torch.amp.autocast_mode.", "torch.distributed.device_mesh."),
     *("accelerate.tracking.", "accelerate.state.", "lightning.fabric.loggers.", "lightning_fabric.loggers."),
 )
-# These configure, and rarely change.
+# Configuration objects, which rarely change.
 SETTINGS = ("functools.", "omegaconf.", "transformers.configuration", "transformers.data.")
 FRAMEWORKS: tuple[str, ...] = (
     *("transformers.trainer", "transformers.training_args", "transformers.integrations.", "transformers.tokenization"),
@@ -55,26 +56,26 @@ FRAMEWORKS: tuple[str, ...] = (
     *(f"colossalai.{each}." for each in ("booster", "zero", "interface", "cluster", "pipeline", "accelerator", "checkpoint_io", "logging")),
 )
 REWIRING = ("transformers.modeling_utils.",)  # adds a hook each time that gradient checkpointing is turned on, as TRL does in each step
-HANDLES_MAX = 8  # in a container that counts as one
+HANDLES_MAX = 8  # in a container that counts as a handle itself
 
 PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__))) + os.sep
 STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
 
 declared_stateless: list[Any] = []  # by `muster.stateless`
-_script_packages: set[str] = set()  # installed ones that have the training loop
+_script_packages: set[str] = set()  # installed packages that have the training loop
 
 
 class Owner(enum.Enum):
     """The owner of the objects of a class."""
 
-    NONE = enum.auto()  # they cannot change
-    PROCESS = enum.auto()  # they are never entered, copied or replaced
-    FRAMEWORK = enum.auto()  # an adapter restores them
-    SCRIPT = enum.auto()  # also those of a library that is not listed
+    NONE = enum.auto()  # immutable objects
+    PROCESS = enum.auto()  # objects that are never entered, copied or replaced
+    FRAMEWORK = enum.auto()  # objects that an adapter restores
+    SCRIPT = enum.auto()  # the script's objects, and those of a library that is not listed
 
 
 class Copied:
-    """The base of Muster's objects that take the place of the script's, and are copied like those."""
+    """The base class of Muster's objects that replace objects of the script, and are copied like the script's."""
 
 
 def _by_class(function: Callable[[type], T]) -> Callable[[type], T]:
@@ -107,7 +108,7 @@ def is_library(path: str) -> bool:
 
 
 def is_installed(path: str) -> bool:
-    """Whether it belongs to one of these, or to Muster."""
+    """Whether the file belongs to Python, to an installed library or to Muster."""
     return is_library(path) or path.startswith(PACKAGE)
 
 
@@ -117,7 +118,7 @@ def _is_users(path: str) -> bool:
 
 
 def is_scripts(module: Any) -> bool:
-    """Whether the module of this name is the script, or one of the user's."""
+    """Whether the module of this name is the script, or one of the user's modules."""
     loaded = sys.modules.get(module)
     path = object.__getattribute__(loaded, "__dict__").get("__file__") if issubclass(type(loaded), types.ModuleType) else None
     is_own = type(path) is str and (_is_users(path) or module.partition(".")[0] in _script_packages)
@@ -138,7 +139,7 @@ def declare_framework(package: str) -> None:
 
 
 def is_fetched_from(loader: Any) -> bool:
-    """Whether it is the script's own kind of `DataLoader`, which may keep a pass over itself between the steps."""
+    """Whether the loader is of the script's own subclass of `DataLoader`, which may keep a pass over itself between the steps."""
     kind = type(loader)
     return issubclass(kind, DataLoader) and is_scripts(kind.__module__) and (is_iterator(kind) or kind.__iter__ is DataLoader.__iter__)
 
@@ -154,7 +155,7 @@ def is_iterator(kind: type) -> bool:
 
 
 def is_wiring(value: Any) -> bool:
-    """Whether a slot with this value is left to its process: a handle, a framework's object, or a library's wrapper or hook."""
+    """Whether a state slot with this value is left to its process: a handle, a framework's object, or a library's wrapper or hook."""
     kind = type(value)
     owner = owner_of(kind)
     if owner is not Owner.SCRIPT:
@@ -174,7 +175,7 @@ def is_wiring(value: Any) -> bool:
 def assigned_names(code: types.CodeType, on_variables: bool = False) -> set[str]:
     """The attributes that this code assigns.
 
-    on_variables: only those of the form `variable.name = …`"""
+    on_variables: only assignments of the form `variable.name = …`"""
     names, raw = set(), code.co_code
     operations, at = raw[::2], -1
     while (at := operations.find(dis.opmap["STORE_ATTR"], at + 1)) >= 0:
@@ -186,7 +187,7 @@ def assigned_names(code: types.CodeType, on_variables: bool = False) -> set[str]
 
 @_by_class
 def framework_attributes(kind: type) -> frozenset[str]:
-    """The attributes that the frameworks among the bases of this class assign. All others belong to the script."""
+    """The attributes that the frameworks among the bases of this class assign. All other attributes belong to the script."""
     members = [each for base in kind.__mro__ if f"{base.__module__}.".startswith(FRAMEWORKS) for each in vars(base).values()]
     members = [part for each in members for part in ((each.fget, each.fset) if type(each) is property else (each,))]
     functions = [each for each in members if type(each) is types.FunctionType]

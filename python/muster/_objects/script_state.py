@@ -1,4 +1,4 @@
-"""What a script's objects have become since training began. Each rank records it in each step, and gets it back."""
+"""The changes in a script's objects since training began. Each rank records them in each step, and a recovery restores them."""
 
 from __future__ import annotations
 
@@ -42,10 +42,10 @@ class Record(NamedTuple):
     place: the rank and the world size
     is_open: taken before the step's update
     history, earlier: the late changes so far, and before this step
-    ahead: slots that change while data is read, and so run ahead of the step; each with whether that is worth a line
-    files: the slots that named a file or folder when training began
-    is_resumed: the run has begun from a stored state, which a restart as a whole would give up
-    folders: that the script has made during training
+    ahead: state slots that change while data is read, and so run ahead of the step; each with whether the user is warned
+    files: the state slots that named a file or folder when training began
+    is_resumed: the run has begun from a stored state, which a restart as a whole would lose
+    folders: the folders that the script has made during training
     firsts: as from `edited.first_values`
     """
 
@@ -68,7 +68,7 @@ STOPPED: Slot = ("the script's objects", "")
 
 
 def _guarded(method: F) -> F:
-    """The script's objects may be anything. If following them fails, training continues, and a recovery says what it lacks."""
+    """The script's objects may be anything. If following them fails, training continues, and a recovery reports the missing state."""
 
     @functools.wraps(method)
     def call(self: ScriptState, *arguments: Any, **options: Any) -> Any:
@@ -83,7 +83,7 @@ def _guarded(method: F) -> F:
 
 class ScriptState:
     """The script's state in one training, through all groups of a process. In each group an adapter calls `attach`, `run.restore`,
-    and then `revert` and `load`. It calls `watch` before these two, at the same point of the script in each process."""
+    and then `revert` and `load`. The adapter calls `watch` before the last two, at the same point of the script in each process."""
 
     _run: RunView  # set by `attach`
 
@@ -97,7 +97,7 @@ class ScriptState:
         self._large: Large = {}
         self._sums: late_changes.Sums = {}
         self._files: dict[Slot, Any] = {}
-        self._pinned: dict[Slots, bytes] = {}  # the first values of what is always recorded, such as an iterator
+        self._pinned: dict[Slots, bytes] = {}  # the first values of the objects that are always recorded, such as iterators
         self._has_resumed = self._has_warned = False
         self._is_saved = False  # `_record` was restored; a state from an earlier release has none
         self._lost: set[Slot] = set()
@@ -117,11 +117,11 @@ class ScriptState:
 
     @property
     def graph(self) -> Graph | None:
-        """None before `watch`, and after a failure."""
+        """None before `watch`, and after `fail`."""
         return self._graph
 
     def can_step_down(self) -> bool:
-        """Whether a restart as a whole gives up only steps of this start."""
+        """Whether a restart as a whole loses only steps of this start."""
         return bool(self._run.step_down) and not self._record.is_resumed
 
     def _consequence(self) -> str:
@@ -131,7 +131,7 @@ class ScriptState:
     # ---- groups
 
     def attach(self, run: RunView, optimizers: Iterable[torch.optim.Optimizer]) -> None:
-        """Before the other calls of a group."""
+        """Called before the other calls of a group."""
         self._run, run.script_state, self._deep_step = run, self, run.step
         self._optimizers = [] if run.sharded else list(optimizers)
         self._large, self._is_saved, self._lost, self._commits, self._has_resumed = {}, False, set(), 0, False
@@ -145,7 +145,7 @@ class ScriptState:
         return next((each for each in records if each[0][0] == self._run.rank), records[-1])
 
     def complete(self) -> None:
-        """Called by all ranks within `run.restore`. Raises LostError on all of them if a snapshot would give more."""
+        """Called by all ranks within `run.restore`. Raises LostError on all ranks if a snapshot would restore more state."""
         run, record = self._run, self._record
         if not run.step or not self._is_saved:
             self._record, self._is_saved = EMPTY._replace(ahead=record.ahead, uncopied=[STOPPED] * self.has_failed), False
@@ -164,18 +164,18 @@ class ScriptState:
 
     @_guarded
     def watch(self, roots: Callable[[], Roots]) -> None:
-        """Takes the baseline, unless this process has one."""
+        """Takes the baseline, unless this process has a baseline."""
         if self._graph is None:
-            found = roots()
-            self._graph = graph = Graph(found)
-            self._folders = LateFolders(graph.nodes, found.held)
+            given = roots()
+            self._graph = graph = Graph(given)
+            self._folders = LateFolders(graph.nodes, given.held)
             for index in range(len(self._optimizers)):
                 graph.nodes[_of_optimizer(index)] = OptimizerState(functools.partial(self._optimizer, index))
             self._sweep, self._copier = Sweep(graph.nodes), Copier(graph.paths)
             self._files, self._pinned = _files(graph), self._copier.copy(self._sweep.changes(), reused={}).entries
             if graph.cut_at is not None:
-                most = graph.objects_max
-                self._run.say(f"the script has over {most} objects, and a recovery restores only the nearest; see muster.stateless")
+                limit = graph.objects_max
+                self._run.say(f"the script has over {limit} objects, and a recovery restores only the nearest; see muster.stateless")
         for node in self._graph.nodes.values():
             node.rebase()
 
@@ -190,7 +190,7 @@ class ScriptState:
         self._graph, self._is_saved, self._left_as, self._found_late = None, False, None, {}
 
     def leaves(self) -> None:
-        """The group has ended. What only a deep sweep finds has changed at a time that is not known."""
+        """The group has ended. A change that only a deep sweep finds has happened at an unknown time."""
         self._note_unnoticed()
         self._sweep.forget()
 
@@ -204,7 +204,7 @@ class ScriptState:
 
     @_guarded
     def revert(self) -> None:
-        """Undoes the changes that the restored record lacks. What the script's hooks have set up for another rank or world size stays."""
+        """Undoes the changes that the restored record lacks. The set-up of the script's hooks for another rank or world size stays."""
         if not (self._graph and self._is_saved):
             return
         record, changes = self._record, self._sweep.changes(everywhere=True)
@@ -293,7 +293,7 @@ class ScriptState:
         self._is_saved = False
 
     def _pin_own_buffers(self) -> None:
-        """Called by all ranks. Without DDP's broadcast, a buffer may differ between them although it never changes."""
+        """Called by all ranks. Without DDP's broadcast, a buffer may differ between ranks although it never changes."""
         if self._run.sharded or self._run.world_size == 1:
             return
         buffers = {path: node for path, node in self._graph.nodes.items() if isinstance(node, Buffer)} if self._graph else {}
@@ -324,16 +324,16 @@ class ScriptState:
 
     @_guarded
     def before_update(self) -> None:
-        """Other ranks may complete the step from now on, although this one fails."""
+        """Other ranks may complete the step from now on, even if this rank fails."""
         if self._graph:
             self._note(self._copier.copy(self._changes(), reused=self._record.entries), is_open=True)
 
     def compare_optimizers(self) -> None:
         """Called by all ranks before each commit. PyTorch's own optimizers have the same state on all ranks."""
         self._commits += 1
-        own = [at for at, each in enumerate(self._optimizers) if not type(each).step.__module__.startswith("torch.optim")]
-        if own and self._run.world_size > 1 and self._commits & (self._commits - 1) == 0:
-            nodes: Any = [self._graph.nodes[_of_optimizer(at)] for at in own] if self._graph else []
+        custom = [at for at, each in enumerate(self._optimizers) if not type(each).step.__module__.startswith("torch.optim")]
+        if custom and self._run.world_size > 1 and self._commits & (self._commits - 1) == 0:
+            nodes: Any = [self._graph.nodes[_of_optimizer(at)] for at in custom] if self._graph else []
             digests = gather([node.digest(with_values=self._commits == 1) for node in nodes])
             for index, node in enumerate(nodes):
                 node.is_own = node.is_own or len({each[index] for each in digests if each}) > 1
@@ -363,7 +363,7 @@ class ScriptState:
 
     @_guarded
     def stamp(self) -> Any:
-        """Differs from a former one if the script's state may have changed since."""
+        """Returns a value that differs from a former stamp if the script's state may have changed since."""
         if self._graph is None:
             return None
         return object() if self._large else self._copier.copy(self._changes(), reused={}).entries
@@ -372,7 +372,7 @@ class ScriptState:
     def reading(self, generators: Collection[Any]) -> Iterator[None]:
         """Around the first read of a pass over the training data.
 
-        generators: those that the position in the data restores"""
+        generators: the generators that the position in the data restores"""
         before = self._small_entries()
         yield
         self._note_ahead(before, generators)
@@ -392,7 +392,7 @@ class ScriptState:
 
 
 def load_on_trial(trial: Trial, copier: Copier, copy: Copy, graph: Graph) -> None:
-    """After the copier has made this copy."""
+    """Begins a test load of the copy that the copier has just made, if the copy has objects of new classes."""
     if copier.kinds:
         classes = [(str(kind.__module__), kind.__qualname__) for kind in copier.kinds]
         copier.kinds.clear()

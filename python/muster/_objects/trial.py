@@ -1,6 +1,6 @@
-"""Loads what a snapshot holds on trial, so that the user learns of an object that cannot be loaded before a failure does.
+"""Test-loads the objects of a snapshot, so that the user learns of an object that cannot be loaded before a recovery needs it.
 
-A load runs the script's code, which may draw random numbers or open files. It therefore runs in a fork that cannot write.
+A load runs the script's code, which may draw random numbers or open files. A test load therefore runs in a fork that cannot write.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ EFFECTS = (
 
 
 class _Effect(BaseException):
-    """The load would change something outside its process, so the trial cannot judge it."""
+    """The load would have an effect outside its process, so a test load cannot judge it."""
 
 
 class Trial:
@@ -51,7 +51,7 @@ class Trial:
     def begin(self, classes: Iterable[tuple[str, str]], loads: Callable[[], Mapping[str, Callable[[], object]]]) -> None:
         """Does nothing unless one of the classes is new.
 
-        classes: of the saved objects, each by its module and its name
+        classes: the classes of the saved objects, each by its module and its name
         loads: returns each load under the name by which the user knows the value"""
         new = {each for each in classes if each[0].partition(".")[0].strip("_") not in KNOWN} - self._tried
         self._tried |= new

@@ -1,4 +1,4 @@
-"""The traversal of Python objects, and the rules by which it takes them apart. A subclass decides what it keeps of each."""
+"""The traversal of Python objects, and the rules by which it takes them apart. A subclass decides which parts to keep."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ BOUND = (types.MethodType, functools.partial, property, staticmethod, classmetho
 class Walker:
     """Visits the objects that some roots lead to, each under the first path that reaches it.
 
-    An object's class alone selects one of the `_add_…` methods, which gets its path, the object and a context that the subclass
+    An object's class alone selects one of the `_add_…` methods, which gets the path, the object and a context that the subclass
     defines. Stored states name objects by their paths, so a subclass never changes its order or its spelling.
 
     objects: by path
@@ -60,19 +60,19 @@ class Walker:
             elif len(self.objects) > self.objects_max:
                 self.cut_at = path
             else:
-                others, admitted = len(waiting), self._admit(path, value, context)
+                queued, admitted = len(waiting), self._admit(path, value, context)
                 if admitted is not None:
                     getattr(self, adder)(admitted, value, context)
                 if self.is_depth_first:
-                    waiting.rotate(len(waiting) - others)
+                    waiting.rotate(len(waiting) - queued)
         waiting.clear()
 
     def _enter(self, path: str, value: Any) -> None:
-        """For a root that is noted already."""
+        """Visits a root that is noted already."""
         getattr(self, _adder_of(type(value)))(path, value, None)  # type: ignore[arg-type]
 
     def _admit(self, path: str, value: Any, context: Any) -> str | None:
-        """The path under which an object that can change is entered; None if it is not."""
+        """The path under which an object that can change is entered; None if the object is not entered."""
         return path
 
     def _add_value(self, path: str, value: Any, context: Any) -> None:
@@ -89,17 +89,17 @@ class Walker:
         self._add_entries(path, content_of(container), context, issubclass(type(container), dict))
 
     def _add_bound(self, path: str, value: Any, context: Any) -> None:
-        """A method, or another wrapper of Python's around a function."""
+        """Visits a method, or another wrapper of Python's around a function."""
         self._waiting += [(f"{path}.{name}", getattr(value, name), None) for name in self.bound_parts if hasattr(value, name)]
 
     def _add_array(self, path: str, array: Any, context: Any) -> None:
-        """A tensor, or an array of NumPy's."""
+        """Visits a tensor or a NumPy array."""
 
     def _add_code(self, path: str, code: Any, context: Any) -> None:
-        """A class, a function or a module."""
+        """Visits a class, a function or a module."""
 
     def _add_object(self, path: str, value: Any, context: Any) -> None:
-        """Any other."""
+        """Visits an object of any other class."""
 
     def _add_entries(self, path: str, content: Sequence[Any], context: Any, is_dict: bool = False) -> None:
         """content: of a container, as from `nodes.content_of`"""
@@ -109,7 +109,7 @@ class Walker:
         self._waiting += [(f"{path}[{name}]", each, context) for name, each in items if type(each) not in PLAIN]
 
     def _spelled(self, key: Any, index: int) -> str:
-        """A dict's key in a path. The `repr` of other objects than plain ones may contain an address."""
+        """A dict's key in a path. The `repr` of an object that is not plain may contain an address."""
         return repr(key) if type(key) in PLAIN else f"#{index}"
 
 
@@ -121,7 +121,7 @@ def unused(path: str, taken: Container[str]) -> str:
 
 
 def is_numpys(kind: type) -> bool:
-    """Whether it is the class of any array of NumPy's, also one of objects or in a file."""
+    """Whether this is the class of a NumPy array, including arrays of objects and memory maps."""
     return issubclass(kind, getattr(sys.modules.get("numpy"), "ndarray", ()))
 
 

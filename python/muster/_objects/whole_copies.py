@@ -1,4 +1,4 @@
-"""Variables as one pickle, together with all that they lead to, so that identities between them survive."""
+"""Variables as one pickle, together with all objects that they lead to, so that identities between them survive."""
 
 from __future__ import annotations
 
@@ -24,16 +24,16 @@ Reduce = Callable[[Any], Any]
 
 
 class WholeCopier:
-    """reduce: as `__reduce__`, for new objects of a framework; None for any other
+    """reduce: as `__reduce__`, for new objects of a framework; returns None for any other object
 
-    A value that is one of the script's arguments at the first copy is stored as a stand-in, for as long as it stays in its place."""
+    A value that is one of the script's arguments at the first copy is stored as a placeholder, for as long as it stays in its place."""
 
     def __init__(self, whole: Whole, reduce: Reduce = lambda _: None) -> None:
         self._whole, self._reduce = whole, reduce
         self._fields: dict[str, Any] = {}
         self.arguments = Arguments()
         self._first: dict[Any, dict[Any, Any]] = {}  # the strings at the first copy, by scope or container, and by name or index
-        self._hidden: dict[Any, list[tuple[Any, str, str]]] = {}  # the name, value and stand-in of the arguments among them
+        self._hidden: dict[Any, list[tuple[Any, str, str]]] = {}  # the name, value and placeholder of the arguments among them
 
     def dumps(self, scopes: list[dict[str, Any]], more: Any = None, on_host: Contents | None = None) -> bytes:
         """scopes: the variables, by name
@@ -76,7 +76,7 @@ class WholeCopier:
         return out.getvalue()
 
     def culprit(self, scopes: list[dict[str, Any]]) -> str:
-        """The name of the value that cannot be pickled, or else of the largest."""
+        """The name of the value that cannot be pickled, or else of the largest value."""
         sizes = {}
         named = [item for scope in scopes for item in scope.items()]
         named += [(key, getattr(*field, None)) for key, field in self._whole.fields.items()]
@@ -160,7 +160,7 @@ class _Writer(Writer):
 
 
 class _Reader(pickle.Unpickler):
-    """created: containers that the copying process had and this one lacks, as when it has loaded a checkpoint"""
+    """created: containers that the copying process had and this process lacks, as when the copying process has loaded a checkpoint"""
 
     def __init__(self, copy: bytes, whole: Whole, device: torch.device, created: dict[str, Any]) -> None:
         super().__init__(io.BytesIO(copy))

@@ -34,7 +34,7 @@ def parts_of(loader: Any, path: str = "", depth: int = 0) -> Iterator[tuple[str,
 
 
 def _generators_of(loader: Any) -> Iterator[tuple[str, Any]]:
-    """The generators that the parts of a loader hold, and then those of its transforms, however deeply these are composed."""
+    """The generators that the parts of a loader hold, and then those of its transforms, however deeply the transforms are composed."""
     waiting = collections.deque((f"{path}{name}", each) for path, attributes in parts_of(loader) for name, each in attributes.items())
     seen: set[int] = set()
     while waiting and len(seen) < TRANSFORMS_MAX:
@@ -90,7 +90,7 @@ class Draws:
 
     @contextlib.contextmanager
     def replaying(self, pickled: bytes) -> Iterator[None]:
-        """Within it the generators draw what they drew from these states. Afterwards nothing seems to have been drawn."""
+        """Within the block the generators draw from these states. Afterwards they return to their former states."""
         now = self.take()
         self.load(pickle.loads(pickled))
         try:

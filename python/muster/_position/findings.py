@@ -1,4 +1,4 @@
-"""What a rank reports when repeated work differs from the first time."""
+"""A rank's reports when repeated work differs from the first time."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ RESTORE = "Save the position in the data with the checkpoint, as a StatefulDataL
 
 
 class Findings:
-    """Any rank may report. The texts name no rank, so that the master shows each once."""
+    """Any rank may report. The texts name no rank, so that the master shows each text once."""
 
     def __init__(self, agent: Connection, generation: int) -> None:
         self._agent, self._generation = agent, generation
 
     def batches(self, verdict: Verdict, step: int, samples: int, advice: str) -> None:
-        """step: the last one before the batches that were compared
-        samples: that all ranks had trained on in this epoch; 0 if not known"""
+        """step: the last step before the batches that were compared
+        samples: the number that all ranks had trained on in this epoch; 0 if not known"""
         if verdict is Verdict.AUGMENTED:
             self.say(AUGMENTED)
         elif verdict is Verdict.DIFFERENT:
@@ -37,7 +37,7 @@ class Findings:
         self._report(DATA_DIFFERS, step, text, {})
 
     def wrong_size(self, step: int, world_size: int) -> None:
-        """The master ends this group, and forms later ones only of that size."""
+        """The master ends this group, and forms later groups only of that size."""
         self._report(WRONG_SIZE, step, OWN_PARTS, {"worldSize": str(world_size)})
 
     def loss(self, step: int, first: float, again: float, is_exact: bool = False) -> None:
@@ -49,7 +49,7 @@ class Findings:
         self._report(STATE_LOST if is_exact else LOSS_DIFFERS, step, text, {"firstLoss": f"{first:.6g}", "loss": f"{again:.6g}"})
 
     def say(self, line: str) -> None:
-        """Once on each host."""
+        """Shows the line once on each host."""
         if Notes(Path(self._agent.welcome["controlPage"]).parent).is_news(line):
             self._agent.link.send("tuned", text=line)
 

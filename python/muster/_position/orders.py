@@ -1,6 +1,6 @@
 """The order of the lists that a stream or a sampler holds, such as its files or indices.
 
-A constructor may have shuffled them without a seed, before Muster could replay one, and a folder is listed in another order on
+A constructor may have shuffled them without a seed, before Muster could replay a seed, and a folder is listed in another order on
 another host. A new process therefore sorts its own lists into the order of the first time.
 """
 
@@ -18,30 +18,30 @@ from torch.utils.data import DataLoader, IterableDataset, Sampler
 
 from .marks import marks_of
 
-ITEMS_MAX = 1 << 14  # of a list, since each takes two bytes of the position
+ITEMS_MAX = 1 << 14  # of a list, since each item takes two bytes of the position
 PROBES = 32
 DEPTH_MAX = 4
 
-Orders = Dict[str, Tuple[int, bytes]]  # by path: a checksum of the sorted items, and where each of those is in the list
+Orders = Dict[str, Tuple[int, bytes]]  # by path: a checksum of the sorted items, and the index of each sorted item in the list
 
 
 def orders_of(loader: Any) -> Orders:
     """Lists that are sorted need no record."""
-    found = {}
-    for path, held, beside in _lists(loader):
+    orders = {}
+    for path, held, siblings in _lists(loader):
         items = _items(held)
         places = _sorting(items)
-        checksum = None if places == sorted(places) else _checksum(items, beside)
+        checksum = None if places == sorted(places) else _checksum(items, siblings)
         if checksum is not None:
-            found[path] = checksum, array.array("H", places).tobytes()
-    return found
+            orders[path] = checksum, array.array("H", places).tobytes()
+    return orders
 
 
 def reorder(loader: Any, orders: Orders) -> None:
-    """Changes the lists in place. One with other items stays as it is."""
-    for path, held, beside in _lists(loader) if orders else ():
+    """Changes the lists in place. A list with other items stays as it is."""
+    for path, held, siblings in _lists(loader) if orders else ():
         items = _items(held) if path in orders else []
-        if items and _checksum(items, beside) == orders[path][0]:
+        if items and _checksum(items, siblings) == orders[path][0]:
             wanted = [source for _, source in sorted(zip(array.array("H", orders[path][1]), _sorting(items)))]
             if wanted != sorted(wanted):
                 held[:] = [held[source] for source in wanted] if isinstance(held, list) else held[wanted]
@@ -84,9 +84,9 @@ def _items(held: Any) -> list[Any]:
     return [str(each) for each in items] if all(isinstance(each, (str, os.PathLike)) for each in items) else []
 
 
-def _checksum(items: list[Any], beside: list[Any]) -> int | None:
-    """A sequence of the same length may have been shuffled together with the items, as targets are with their files. If it cannot be
-    reordered too, it has to be as in the first time. None if its items cannot be told apart."""
-    parallel = [each for each in beside if len(each) == len(items) and not _items(each)]
+def _checksum(items: list[Any], siblings: list[Any]) -> int | None:
+    """A sequence of the same length may have been shuffled together with the items, as targets are with their files. If that sequence
+    cannot be reordered too, it must have its order of the first time. Returns None if its items cannot be told apart."""
+    parallel = [each for each in siblings if len(each) == len(items) and not _items(each)]
     probes = [[marks_of((each[at],)) for at in range(0, len(each), len(each) // PROBES + 1)] for each in parallel]
     return zlib.crc32(ascii((sorted(items), probes)).encode()) if all(len(set(each)) > 1 for each in probes) else None

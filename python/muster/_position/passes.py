@@ -20,17 +20,17 @@ from .seeds import SeedLog
 
 
 class Place(NamedTuple):
-    """A position within a pass. Random number generators are pickled once, since it is recorded in each step.
+    """A position within a pass. Random number generators are pickled once, since the position is recorded in each step.
 
     opened: the generators before the pass was opened
-    first: the generators before its first batch, if they had drawn in between
+    first: the generators before the first batch, if they had drawn in between
     ahead: for each batch that was read ahead of this position, the generators that drew for it
-    seen: the batches before it, if they are to be compared
+    seen: the batches before this position, if they are to be compared
     overlap: if the anchor is a state of the loader, the anchor before the last batch
     start: the anchor at which the pass was opened
-    last: the generators that drew for the last batch, with which it is read again
-    seeds: that the loader has given to generators since the pass was opened
-    orders: of the loader's lists before the pass was opened
+    last: the generators that drew for the last batch, with which that batch is read again
+    seeds: the seeds that the loader has given to generators since the pass was opened
+    orders: the orders of the loader's lists before the pass was opened
     """
 
     opened: bytes
@@ -65,14 +65,14 @@ class Place(NamedTuple):
 class Pass:
     """An iterator over the batches of a reader.
 
-    keeps: holds on to recent batches, so that this process can go back to them without reading
+    keeps: holds on to recent batches, so that this process can return to them without reading
     budget: as `--max-bad-batches`
     on_the_way: called for each batch that is read only to get to a position
     seeds: None for a loader whose order depends only on generators and counters
 
     read: the number of the next batch
-    errors: by number, why recent batches are stand-ins
-    seen: by the number of the next batch, for the recent ones
+    errors: by number, the errors for which recent batches were substituted
+    seen: by the number of the next batch, for the recent batches
     reading_ns: how long this process has waited for the batches
     """
 
@@ -94,7 +94,7 @@ class Pass:
         self._first: bytes | None = None
         self._before_first: dict[str, Any] | None = None
         self._anchors: dict[int, Anchor] = {}
-        self._drawn: dict[int, bytes | None] = {}  # by the number of the batch; after a recovery also of some yet to read
+        self._drawn: dict[int, bytes | None] = {}  # by the number of the batch; after a recovery also for some unread batches
         self._kept: dict[int, tuple[Any, Any]] = {}  # batches with their fingerprints
         self._broken = False
         self._seeds, self._has_seeds, self._has_read = seeds, False, False
@@ -118,11 +118,11 @@ class Pass:
         return seed_hooks.opening(self._seeds)
 
     def resume(self, place: Place | None, anchor: Anchor, batch: int, returned: int) -> tuple[list[Any], Seen]:
-        """Begins at this batch, and leaves the random number generators as they are. Returns some batches, and what it has seen.
+        """Begins at this batch, and leaves the random number generators as they are. Returns the `returned` batches and a `Seen`.
 
         place: None for a pass that was not opened before, and whose draws therefore count
-        anchor: at which it begins to read
-        returned: how many of the first batches that it reads on its way it returns"""
+        anchor: the point at which reading begins
+        returned: how many batches to return, of the first ones that are read on the way"""
         passed: list[Any] = []
         replaying = self.draws.replaying(place.opened) if place else contextlib.nullcontext()
         place = place or Place(pickle.dumps(self.draws.take()), None, None, ())
@@ -174,7 +174,7 @@ class Pass:
             return [head.read() for _ in range(count)]
 
     def rewind(self, place: Place, batch: int) -> bool:
-        """Instead of `resume`, in the process that has read on from there. Returns whether it could."""
+        """Replaces `resume` in the process that has read beyond this place. Returns whether rewinding was possible."""
         last = max(self._anchors)
         again = range(batch, last)
         if self._broken or place.opened != self._opened or batch not in self.seen or last < batch + len(place.ahead):
@@ -279,7 +279,7 @@ class Pass:
 
 
 def _fingerprint(batch: Any) -> Any:
-    """Changes if the script writes to the batch. That of an unknown object never compares equal."""
+    """Changes if the script writes to the batch. The fingerprint of an unknown object never compares equal."""
     if isinstance(batch, torch.Tensor):
         return id(batch), None if batch.is_inference() else batch._version
     if isinstance(batch, Mapping):

@@ -2,7 +2,7 @@
 
 A recovery opens the epoch again with the random numbers that it was first opened with, and goes to the nearest point
 before the position at which the loader can begin; see `readers` and `seeking`. Accelerate's loaders read ahead and
-communicate, so they are always made to iterate anew, and the position is kept beneath them.
+communicate, so they are always made to iterate again, and the position is kept beneath them.
 """
 
 from __future__ import annotations
@@ -28,15 +28,15 @@ from .seeds import SeedLog
 from .seeking import Seeker
 
 COUNTERS = ("epoch", "_epoch", "seed")  # attributes by which samplers vary their order
-SLOW_BATCHES, SLOW_NS = 1000, 30_000_000_000  # that a recovery may read again before the user is told
+SLOW_BATCHES, SLOW_NS = 1000, 30_000_000_000  # the batches and time that a recovery may read again before the user is warned
 STOCK_SAMPLERS = ("torch.", "torchdata.", "accelerate.")  # modules whose samplers draw only from generators that `Draws` has
 DISTRUSTED = "the loader's own state does not lead to the batch of the first time, so the epoch's data is read again up to the position"
 
 
 class DataPosition:
-    """Where the training loader stands. Keep one for all entries into training, and register `state(run)` in each.
+    """Where the training loader stands. Keep one instance for all entries into training, and register `state(run)` in each.
 
-    epoch: of the position; None before the first one has begun
+    epoch: the position's epoch; None before the first epoch has begun
     source: a plain value that says how the script has built its data; it is saved with the position
     """
 
@@ -45,9 +45,9 @@ class DataPosition:
     def __init__(self) -> None:
         self.epoch: int | None = None
         self.source: Any = None
-        self._restored: dict[str, Any] | None = None  # is the position until a pass is open
+        self._restored: dict[str, Any] | None = None  # the position until a pass is open
         self._epoch: _Epoch | None = None
-        self._former: _Epoch | None = None  # of the entry before
+        self._former: _Epoch | None = None  # of the previous entry
         self._unused: dict[str, Any] | None = None  # the loader's generators before its first pass in this process
         self._said: set[str] = set()
         self._seeds = SeedLog()
@@ -104,23 +104,23 @@ class DataPosition:
         saved = self._get()
         if not saved:
             return 0
-        batches, rest = divmod(saved["batches"] * saved["unit"], _Shape(loader, self._run.world_size).unit)
+        batches, remainder = divmod(saved["batches"] * saved["unit"], _Shape(loader, self._run.world_size).unit)
         if saved["length"] is not None and saved["batches"] >= saved["length"]:
             return int(length_of(loader) or batches)
-        if rest:
-            text = f"the position in the data is within a batch of the new size, so {rest} samples are used again"
+        if remainder:
+            text = f"the position in the data is within a batch of the new size, so {remainder} samples are used again"
             self._run.findings.samples(self._run.step, text)
         return int(batches)
 
     def iterate(self, loader: Any, epoch: int, used: Callable[[], int] | None = None, skip: int = 0) -> Iterator[Any]:
-        """Instead of `iter(loader)`. Continues at the restored position if that is in this epoch.
+        """Replaces `iter(loader)`. Continues at the restored position if the position is in this epoch.
 
         used: returns how many batches of the epoch have been trained on, if the caller reads ahead
         skip: batches to leave out of an epoch that is not continued
         """
         saved = self._restored
         current = _Epoch(self._run, loader, epoch, used, self._epoch, self._opened, self._seeds)
-        if not (saved or self._epoch):  # no pass has committed, but one may have drawn its order
+        if not (saved or self._epoch):  # no pass has committed, but a pass may have drawn its order
             self._unused = current.rewind(self._unused)
         if saved and saved.get("loses_draws"):
             self._say("random numbers in the workers of the StatefulDataLoader start anew, so random augmentations may repeat or differ")
@@ -133,11 +133,11 @@ class DataPosition:
         return (self._epoch.number, self._epoch._delivered) if self._epoch else None
 
     def reader(self) -> Reader | None:
-        """What reads the open pass; None without one."""
+        """The reader of the open pass; None if no pass is open."""
         return self._epoch._reader if self._epoch else None
 
     def release(self) -> None:
-        """The pass is given up. Its workers end at once, and not at the next garbage collection."""
+        """Abandons the pass. Its workers end at once, and not at the next garbage collection."""
         self._epoch = self._former = None
 
     def _opened(self, current: _Epoch) -> None:
@@ -150,15 +150,15 @@ class DataPosition:
 
 
 def binds_size(state: dict[str, Any] | None) -> bool:
-    """Whether only the same world size can continue from this position. Earlier releases have not saved that."""
+    """Whether only the same world size can continue from this position. A position from an earlier release lacks the key."""
     return bool(state and state.get("own_part") and state["batches"] and not state["ended"] and state["batches"] != state["length"])
 
 
 class _Shape:
     """How a loader's batches come about.
 
-    base: the loader itself, or the one within Accelerate's
-    reads: batches of `base` that this rank reads for one of the loader
+    base: the loader itself, or the loader within Accelerate's wrapper
+    reads: batches of `base` that this rank reads for one batch of the loader
     unit: samples of all ranks in one batch of the loader
     has_own_part: each rank reads a stream of its own, instead of its share of one order
     """
@@ -211,10 +211,10 @@ class _Epoch:
         self._pass = self._new_pass()
         self._counters = _counters(loader, shape)
         self._counted: dict[str, int] = {}  # when the pass was opened
-        self._head: list[Any] = []  # the first batches of `base`, with which Accelerate's dispatcher fills up the last
+        self._head: list[Any] = []  # the first batches of `base`, with which Accelerate's dispatcher fills up the last batch
         self._delivered = 0
         self._step = run.step
-        self._is_slow = isinstance(shape.base, (range, list, tuple))  # the user knows, or has no need to
+        self._is_slow = isinstance(shape.base, (range, list, tuple))  # the user was warned, or needs no warning
         fetches.is_followed = True
 
     def _new_pass(self) -> Pass:
@@ -267,16 +267,16 @@ class _Epoch:
         return self._iterate(lambda: self._seek(None, skip, None, say), skip, synchronizes=True)
 
     def _follow(self, saved: dict[str, Any]) -> None:
-        """Takes over what the loader has carried on from the saved epoch. Counters that stood still are the caller's."""
+        """Restores the generators and counters that the saved epoch has left. Counters that did not change are the caller's."""
         before, after = saved["counters"]
         self._pass.draws.load(saved["generators"])
         self._set_counters({path: value for path, value in after.items() if before.get(path) != value})
 
     def resume(self, saved: dict[str, Any], batches: int, former: _Epoch | None, say: Callable[[str], None]) -> Iterator[Any]:
-        """former: what this process was reading when its last group ended"""
+        """former: the epoch that this process was reading when its last group ended"""
         before, after = saved["counters"]
         if saved["ended"] or (self._shape.is_wrapped and batches == self._length):
-            if self._shape.is_wrapped:  # which would have counted the epoch on its way out
+            if self._shape.is_wrapped:  # Accelerate's loader would have counted the epoch on its way out
                 after = {**after, "iteration": before["iteration"] + 1}
             saved["counters"] = before, after
             self._follow(saved)
@@ -324,8 +324,8 @@ class _Epoch:
         return arrival.verdict
 
     def _is_like(self, other: _Epoch) -> bool:
-        """Whether the other can read on from this one's loader. If that is another object, the next epoch would lack what this
-        one leaves behind in persistent workers and in the loader's own generators."""
+        """Whether `other` can continue this epoch's pass. If `other` has another loader object, the next epoch would lack the
+        state that this epoch leaves in persistent workers and in the loader's own generators."""
         carries = self._pass.draws.take_own() or self._reader.following() != Anchor()
         same = self._shape.base is other._shape.base or not (carries or hasattr(self._shape.base, "state_dict"))
         return same and (self.number, self._layout) == (other.number, other._layout)
@@ -384,13 +384,13 @@ class _Epoch:
         with self._reading():
             first = list(itertools.islice(batches, 1))
         for batch in itertools.chain((first.pop() for _ in range(len(first))), batches):
-            if self._step != self._run.step:  # a recovery goes back to the last commit, or to the batch before it
+            if self._step != self._run.step:  # a recovery returns to the last commit, or to the batch before it
                 self._step = self._run.step
                 used = min(self._used(), self._delivered) if self._used else self._delivered
                 self._pass.forget_before((used - 2) * self._shape.reads - 1)
                 self._warn_if_slow()
             self._delivered += 1
-            is_prefetched = self._used is not None and self._length is None  # Lightning uses it when it asks for the next
+            is_prefetched = self._used is not None and self._length is None  # Lightning uses a batch when it asks for the next
             if not is_prefetched:
                 self._announce_batch()
             yield batch
@@ -398,7 +398,7 @@ class _Epoch:
                 self._announce_batch()
 
     def _warn_if_slow(self) -> None:
-        """What workers take to read is hidden behind the steps."""
+        """The reading time of loader workers overlaps with the steps, so `reading_ns` misses it."""
         behind, reading_ns = self._pass.behind(), self._pass.reading_ns
         is_costly = self._reader.has_workers or reading_ns >= SLOW_NS // 30
         is_long = reading_ns >= SLOW_NS or (behind >= SLOW_BATCHES and is_costly)
@@ -412,10 +412,10 @@ class _Epoch:
     def _announce_batch(self) -> None:
         """Tells the step what is unusual about the batch that was delivered last."""
         run, shape = self._run, self._shape
-        if run.tail_pending:  # it is read again for the hooks of a committed step
+        if run.tail_pending:  # the batch is read again for the hooks of a committed step
             return
         for number in self._pass.errors.keys() & range((self._delivered - 1) * shape.reads, self._delivered * shape.reads):
-            if not run._in_step:  # an evaluation must not count a stand-in
+            if not run._in_step:  # an evaluation must not count a substitute batch
                 raise self._pass.errors[number]
             run.skipping.stands_in(self._pass.errors[number])
         if run._in_step and 1 < self._delivered == self._length:
@@ -424,7 +424,7 @@ class _Epoch:
 
 
 class _Opening:
-    """Stands in for the loader within Accelerate's until that asks for an iterator."""
+    """Stands in for the loader within Accelerate's wrapper until the wrapper asks for an iterator."""
 
     def __init__(self, base: Any, open_base: Callable[[], Iterator[Any]]) -> None:
         self._base, self._open = base, open_base
@@ -440,7 +440,7 @@ class _Opening:
 
 
 def carried(loader: Any) -> tuple[dict[str, Any], dict[str, int]]:
-    """What a loader carries from one epoch to the next: its own generators and its counters."""
+    """The state that a loader carries from one epoch to the next: its own generators and its counters."""
     shape = _Shape(loader, 1)
     return Draws(shape.base).take_own(), {path: attributes[name] for path, (attributes, name) in _counters(loader, shape).items()}
 

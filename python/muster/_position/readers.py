@@ -21,7 +21,7 @@ from . import seed_flags
 from .draws import Draws, parts_of, set_state, state_of
 from .marks import chained, mark_of_indices
 
-OWN_STATE_BYTES_MAX = 1 << 20  # a larger one is not copied for each batch
+OWN_STATE_BYTES_MAX = 1 << 20  # a larger state is not copied for each batch
 
 # The stages of a `datasets.IterableDataset` whose `state_dict` loses no examples. A shuffle buffer is not among them.
 EXACT_STAGES = {
@@ -36,7 +36,7 @@ EXACT_STAGES = {
 class Anchor(NamedTuple):
     """A point at which reading can begin.
 
-    batch: the number of batches before it
+    batch: the number of batches before this point
     state: the pickled `state_dict` of the loader or its dataset
     workers: the random number generators of those worker processes that have drawn, by their number
     seed: if persistent workers are older than the epoch, the state of the generator that seeded them
@@ -62,9 +62,9 @@ class Reader:
     """Reads any iterable, which can only begin at its start.
 
     anchor: the latest point that is not after the next batch
-    cause: why that may be far behind, for the user
-    loses_draws: it has worker processes whose random number generators are in no anchor
-    skips_indices: it gets to any batch without reading the data before it
+    cause: why the anchor may be far behind, for the user
+    loses_draws: the loader has worker processes whose random number generators are in no anchor
+    skips_indices: the reader gets to any batch without reading the earlier data
     """
 
     cause = "the loader cannot skip batches"
@@ -78,20 +78,20 @@ class Reader:
         self._read = 0
 
     def open(self, anchor: Anchor | None) -> None:
-        """anchor: None for an epoch that follows the last one in this process"""
+        """anchor: None for an epoch that follows the previous epoch in this process"""
         self.anchor, self._read = Anchor(), 0
         self._batches = iter(self.loader)
 
     @property
     def iterator(self) -> Iterator[Any]:
-        """The loader's own."""
+        """The loader's own iterator."""
         return self._batches
 
     def skip(self) -> None:
-        """Completes `open` where that leaves the sampler's draws to the first batch."""
+        """Completes `open` for a reader whose `open` leaves the sampler's draws to the first batch."""
 
     def nearest(self, batch: int) -> Anchor:
-        """For a position of which only the number is known."""
+        """The anchor for a position of which only the batch number is known."""
         return Anchor()
 
     def following(self) -> Anchor:
@@ -103,7 +103,7 @@ class Reader:
         return self.anchor
 
     def order(self, batches: int) -> int | None:
-        """The chain of the sampler's indices for so many batches, once they are read or skipped. Each can be had once."""
+        """The chain of the sampler's indices for so many batches, once they are read or skipped. Each chain is returned once."""
         return None
 
     def read(self) -> Any:
@@ -112,7 +112,7 @@ class Reader:
 
 class _OwnStateReader(Reader):
     """Reads a loader that has a `state_dict`, such as those of litdata and MosaicML. Their order depends on an epoch that they count
-    themselves, so each epoch begins from the state in which the one before has ended."""
+    themselves, so each epoch begins from the state in which the previous epoch has ended."""
 
     cause = "no state of the loader is known at this position"
 
@@ -144,7 +144,7 @@ class _OwnStateReader(Reader):
             self._is_through = True
             raise
         self._read += 1
-        if self._is_litdata:  # which leaves this set until a pass is exhausted, and would resume the loaded state in the next epoch too
+        if self._is_litdata:  # litdata leaves `restore` set until a pass is exhausted, and would resume in the next epoch too
             self.loader.restore = False
         state = self._state() if self._has_state else None
         self._has_state = state is not None
@@ -157,7 +157,7 @@ class _OwnStateReader(Reader):
         try:
             own = self.loader.state_dict()
             state = records.dumps(own)
-        except Exception as error:  # noqa: BLE001 - the script may never call it
+        except Exception as error:  # noqa: BLE001 - the script may never call `state_dict`
             self.cause = f"the loader's state_dict raised {error!r:.100}"
             return None
         if not own or collectives() != before or len(state) > OWN_STATE_BYTES_MAX:
@@ -218,7 +218,7 @@ class _LoaderReader(Reader):
 
 
 class _IndexReader(_LoaderReader):
-    """Skips indices. Workers take batches in turn, so it begins where it is the first worker's turn."""
+    """Skips indices. Workers take batches in turn, so reading begins at a batch of the first worker."""
 
     skips_indices = True
 
@@ -249,7 +249,7 @@ class _IndexReader(_LoaderReader):
 
 
 class _StreamReader(_LoaderReader):
-    """Uses the dataset's `state_dict` if this process reads it."""
+    """Uses the dataset's `state_dict` if this process, and no loader worker, reads the dataset."""
 
     def __init__(self, loader: Any) -> None:
         super().__init__(loader)
@@ -269,7 +269,7 @@ class _StreamReader(_LoaderReader):
         self._begin(self._copy, anchor or self.following())
 
     def following(self) -> Anchor:
-        continues = not self.cause and not self._is_hugging_face  # whose iterators always begin anew
+        continues = not self.cause and not self._is_hugging_face  # Hugging Face's iterators always begin at the start
         return Anchor(state=records.dumps(self._dataset.state_dict())) if continues else super().following()
 
     def beginning(self) -> Anchor:
@@ -289,7 +289,7 @@ class _StatefulReader(_LoaderReader):
 
     def __init__(self, loader: Any) -> None:
         super().__init__(loader)
-        self._enveloped = self.has_workers and not self._persistent  # persistent ones may also serve the script
+        self._enveloped = self.has_workers and not self._persistent  # persistent workers may also serve the script
         self._inexact = _inexact_stage(loader)
         self.cause = self._inexact or "no state of the loader is known at this position"
 
@@ -301,7 +301,7 @@ class _StatefulReader(_LoaderReader):
         self._enveloped = enveloped and not loader._initial_iter_for_state_dict  # those workers are running already
         self.loses_draws = self.has_workers and not self._enveloped
         self._begin(loader, anchor or self.following())
-        if not self.anchor.state and not _is_hugging_face(loader.dataset):  # whose state is still that of the last epoch
+        if not self.anchor.state and not _is_hugging_face(loader.dataset):  # such a dataset still has the last epoch's state
             self._move_anchor()
 
     def skip(self) -> None:
@@ -338,9 +338,9 @@ class _Skipping:
     def __iter__(self) -> Iterator[Any]:
         self._indices = iter(getattr(self._loader, self._name))
         self._count, self._chain, self.orders = 0, 0, {}
-        return self._rest()
+        return self._remaining()
 
-    def _rest(self) -> Iterator[Any]:
+    def _remaining(self) -> Iterator[Any]:
         self.skip()
         for indices in self._indices:
             self._count += 1

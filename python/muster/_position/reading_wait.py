@@ -1,4 +1,4 @@
-"""Keeps ranks out of their next collective while another one reads its data up to the position, which may outlast any timeout."""
+"""Keeps ranks out of their next collective while another rank reads its data up to the position, which may outlast any timeout."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class ReadingWait:
 
     @contextlib.contextmanager
     def reading(self) -> Iterator[None]:
-        """Ends when all ranks that have entered it have read their data."""
+        """Ends when all ranks that have entered this block have read their data."""
         self._count += 1
         began, ended = f"reading/{self._count}/began", f"reading/{self._count}/ended"
         self._add(began)

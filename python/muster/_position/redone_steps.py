@@ -36,7 +36,7 @@ class Entry(NamedTuple):
 class StepFile:
     """The newest steps of one rank. A file that cannot be used leaves nothing to compare.
 
-    owner: tells the training from others, and from itself with other batches
+    owner: distinguishes the training from other trainings, and from itself with other batches
     """
 
     def __init__(self, path: str, owner: str) -> None:
@@ -83,7 +83,7 @@ def _place(step: int) -> int:
 class RedoneSteps:
     """Compares the redone steps of one training in one generation.
 
-    folder: that the processes of this host share
+    folder: a folder that the processes of this host share
     compares: False where steps are meant to get other batches than the first time
     is_exact: as for `Findings.loss`
     """
@@ -116,10 +116,10 @@ class RedoneSteps:
         self._compare_loss(step, loss)
 
     def _begin(self, step: int) -> None:
-        """Later losses may drift apart. A training that resumes between two epochs may shuffle anew, and loses no sample by that;
+        """Later losses may drift apart. A training that resumes between two epochs may shuffle differently without losing a sample;
         the first step of a process may not have been reported, so two steps are looked at."""
         earlier, before, first = (self._file.read(step - back) for back in (2, 1, 0))
-        if fetches.is_doubted or not (before and first) or first.generation < before.generation:  # an earlier recovery gave it up
+        if fetches.is_doubted or not (before and first) or first.generation < before.generation:  # an earlier recovery undid that step
             return
         if fetches.newest.fields == first.fetch.fields:
             self._first_loss = step, first.loss

@@ -11,7 +11,7 @@ from .._data.run_view import RunView
 from .._patching import LASTING
 from .positions import DataPosition
 
-KEY = "muster.position"  # a state without it is the loader's own, as earlier releases have saved it
+KEY = "muster.position"  # a state without this key is the loader's own, as earlier releases have saved it
 
 _followed: dict[int, RegisteredLoader] = {}  # by the id of the loader
 _patched: set[type] = set()
@@ -56,7 +56,7 @@ class RegisteredLoader:
             self._own_state = state
 
     def iterate(self) -> Iterator[Any]:
-        """The first pass after a restore continues the saved one."""
+        """The first pass after a restore continues the saved pass."""
         epoch, continues, self._continues = self._position.epoch, self._continues, False
         intercepted, self.intercepted = self.intercepted, None
         try:

@@ -16,17 +16,17 @@ class SeedFlags:
     """Made in a loader's worker, before its first sample."""
 
     def __init__(self, dataset: Any) -> None:
-        found = {id(each): attributes_of(each) for each in _datasets(dataset, 0) if _seeds(type(each))}
-        self._datasets = [(attributes, dict(attributes)) for attributes in found.values() if attributes is not None]
+        by_id = {id(each): attributes_of(each) for each in _datasets(dataset, 0) if _seeds(type(each))}
+        self._datasets = [(attributes, dict(attributes)) for attributes in by_id.values() if attributes is not None]
 
     def changed(self) -> dict[int, dict[str, bool]]:
-        """By dataset. A flag does not count if other attributes have changed with it, since it may then stand for an open file."""
-        found = {}
+        """The changed flags, by dataset. A flag that has changed with other attributes may stand for an open file, and is left out."""
+        flags = {}
         for number, (attributes, first) in enumerate(self._datasets):
             changes = {name: each for name, each in attributes.items() if each is not first.get(name)}
             if changes and all(type(each) is bool for each in changes.values()):
-                found[number] = changes
-        return found
+                flags[number] = changes
+        return flags
 
     def load(self, changed: dict[int, dict[str, bool]]) -> None:
         for number, (attributes, _) in enumerate(self._datasets):
@@ -34,7 +34,7 @@ class SeedFlags:
 
 
 def _datasets(dataset: Any, depth: int) -> Iterator[Any]:
-    """Also those within a `Subset` or a `ConcatDataset`."""
+    """Yields the dataset, and the datasets within a `Subset` or a `ConcatDataset`."""
     yield dataset
     attributes = (depth < DEPTH_MAX and attributes_of(dataset)) or {}
     several = attributes.get("datasets")

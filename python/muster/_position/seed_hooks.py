@@ -20,14 +20,14 @@ from .._patching import LASTING, Patches
 from ..preload.muster_libraries import INSTALLED, package, standard
 from .seeds import SeedLog
 
-# Their frames lie between the code that asks for a seed and the hook.
+# The frames of these modules are between the code that asks for a seed and the hook.
 BETWEEN = ("random", "numpy.", "torch.random", "torch._", "muster._patching", __name__)
 LOADERS = ("torch", "torchdata")  # the packages whose processes are loader workers
 SYSTEM_DRAWS = ("shuffle", "sample", "choice", "choices", "randrange", "random")
 
 
 class _Thread(threading.local):
-    log: SeedLog | None = None  # while this thread reads a stream; a forked worker inherits it
+    log: SeedLog | None = None  # while this thread reads a stream; a forked worker inherits the log
 
 
 thread = _Thread()
@@ -65,7 +65,7 @@ def keep_hooks() -> None:
 
 
 def _hand_over(plain: Callable[..., None], process: Any, *arguments: Any, **named: Any) -> None:
-    """Since Python 3.14, a loader's worker is not forked by default. It gets its `Process` object pickled, and the log with it."""
+    """Since Python 3.14, a loader's worker is not forked by default. The log travels in the worker's pickled `Process` object."""
     plain(process, *arguments, **named)
     if thread.log and package(str(getattr(named.get("target"), "__module__", ""))) in LOADERS:
         process.muster_seeds = _Handover(thread.log)
@@ -157,7 +157,7 @@ def _given(seed: Any) -> Any:
 
 
 def _seed(given: Any) -> Any:
-    """Returns the seed to use; None if the system is to give it."""
+    """Returns the seed to use; None if the system is to choose the seed."""
     log = thread.log
     plain = int(given) if isinstance(given, numbers.Integral) else given
     function = _asking() if log and (plain is None or type(plain) in (int, float, str, bytes)) else None
@@ -165,7 +165,7 @@ def _seed(given: Any) -> Any:
 
 
 def _asking() -> str | None:
-    """The function that asks for a seed, if that is the script's own or belongs to a library that is iterating. Other libraries
+    """The function that asks for a seed, if it is the script's own or belongs to a library that is iterating. Other libraries
     make request ids or names of temporary files, which must not repeat."""
     frame: Any = inspect.currentframe()
     while frame and (_module(frame) == BETWEEN[0] or _module(frame).startswith(BETWEEN[1:])):

@@ -17,7 +17,7 @@ from typing import Any, Dict, List, Tuple
 
 from torch.utils.data import get_worker_info
 
-SEEDS_MAX = 32  # of one function in one process and epoch; later seeds from the system are derived from those
+SEEDS_MAX = 32  # of one function in one process and epoch; later seeds from the system are derived from the recorded seeds
 NO_WORKER = -1
 
 Key = Tuple[int, str]  # the loader's worker, and the function that has asked
@@ -25,7 +25,7 @@ Recorded = Dict[Key, List[Any]]
 
 
 class SeedLog:
-    """The seeds of the newest pass over a loader. It outlives passes, as persistent workers do.
+    """The seeds of the newest pass over a loader. The log outlives passes, as persistent workers do.
 
     in_workers: loader workers take part; they do not for a map-style dataset, whose order the sampler decides
     """
@@ -46,7 +46,7 @@ class SeedLog:
     def begin(self, replayed: bytes, is_midway: bool, in_workers: bool) -> None:
         """A pass is opened.
 
-        replayed: what `recorded` has returned in its first time
+        replayed: the result of `recorded` when this pass was first read
         is_midway: the loader continues from a state of its own, and may derive other seeds from that state than from its start"""
         if self._file is None:
             self._file = open(_anonymous_file(), "rb", buffering=0)  # noqa: SIM115 - it lives as long as this object
@@ -62,7 +62,7 @@ class SeedLog:
         return self._recorded
 
     def take(self, function: str, given: Any) -> Any:
-        """Returns the seed to use instead of the given one, which is None for one from the system."""
+        """Returns the seed to use instead of `given`, which is None for a seed from the system."""
         worker = get_worker_info() if os.getpid() != self._owner else None
         self._read_on()
         if os.getpid() != self._owner and not (worker and self.in_workers):
@@ -103,7 +103,7 @@ class SeedLog:
             self._recorded = self._recorded if self._is_midway else None
 
     def __getstate__(self) -> dict[str, Any]:
-        """For a worker that is spawned instead of forked."""
+        """Called for a worker that is spawned instead of forked."""
         return {**vars(self), "_file": self._file and f"/proc/{self._owner}/fd/{self._file.fileno()}"}
 
     def __setstate__(self, state: dict[str, Any]) -> None:

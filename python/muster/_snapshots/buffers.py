@@ -1,4 +1,4 @@
-"""The agent's snapshot buffers, as the rank that writes its state into them sees them."""
+"""The agent's snapshot buffers, mapped into the rank that writes its state into them."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ import torch
 from .._tensors.registration import Registration
 from .._tensors.tensors import tensors_of
 
-LARGE_BYTES_MIN = 32 << 20  # the buffers of a smaller state are made in no time
-MAP_POPULATE = 0x8000  # `mmap` has it from Python 3.10 on
+LARGE_BYTES_MIN = 32 << 20  # the buffers of a smaller state are allocated quickly
+MAP_POPULATE = 0x8000  # `mmap` has this constant from Python 3.10 on
 
 
 class Buffer:
     """Stays mapped and registered from one snapshot to the next."""
 
-    layout: Any  # a `Layout`, or a `Stripe` of one
+    layout: Any  # a `Layout`, or a `Stripe` of a layout
     reserved: dict[str, Any]
     start: int
 
@@ -41,7 +41,7 @@ class Buffer:
         return self._registration is not None
 
     def places(self, found: dict[str, Any]) -> dict[str, torch.Tensor] | None:
-        """None unless it is registered."""
+        """As `views`; None unless the buffer is registered."""
         return self.views(found) if self._registration else None
 
     def views(self, found: dict[str, Any]) -> dict[str, torch.Tensor]:
@@ -72,7 +72,7 @@ class Buffers:
         return buffer, is_new
 
     def map(self, path: str, offset: int, size: int) -> tuple[Buffer, bool]:
-        """The buffer at this offset of the file, and whether it is newly mapped. Unlike `open`, it sets no layout."""
+        """The buffer at this offset of the file, and whether it is newly mapped. Unlike `open`, this sets no layout."""
         with open(path, "r+b") as file:
             status = os.fstat(file.fileno())
             if self._file != (status.st_dev, status.st_ino):

@@ -31,9 +31,9 @@ _saving = threading.local()
 
 
 class Capture:
-    """Within it, `torch.save` to a path in the folder leaves an empty file. Other writers work as usual.
+    """Within this context, `torch.save` to a path in the folder leaves an empty file. Other writers work as usual.
 
-    An error of `torch.save` is raised only by `files`, because the other ranks may wait for this one later in the save."""
+    An error of `torch.save` is raised only by `files`, because the other ranks may wait for this rank later in the save."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -63,7 +63,7 @@ class Capture:
             self._error = error
 
     def files(self) -> dict[str, Content]:
-        """By relative path. It removes the folder. The tensors must not change until the result has been copied."""
+        """Returns the files by relative path, and removes the folder. The tensors must not change until the result has been copied."""
         try:
             if self._error:
                 raise self._error
@@ -73,7 +73,7 @@ class Capture:
             shutil.rmtree(self._folder, ignore_errors=True)
 
     def archives(self) -> dict[str, _Archive]:
-        """Before `files`. Returns what `torch.save` has written, by relative path, if PyTorch can load that without its tensors."""
+        """Called before `files`. Returns the archives of `torch.save` by relative path, if PyTorch can load them without tensors."""
         inodes = {str(path.relative_to(self._folder)): path.stat().st_ino for path in self._folder.rglob("*") if CAN_SKIP_DATA}
         return {name: self._archives[inode] for name, inode in inodes.items() if inode in self._archives}
 
@@ -90,8 +90,8 @@ def is_under_way() -> bool:
 
 
 def alone(tensor: torch.Tensor) -> torch.Tensor:
-    """The same elements in a storage of their own extent, since `torch.save` would write all of a flat buffer. It copies only a
-    tensor that is not contiguous."""
+    """The same elements in a storage of their own extent, since `torch.save` would write all of a flat buffer. Only a
+    tensor that is not contiguous is copied."""
     tensor = tensor.detach().contiguous()
     start = tensor.storage_offset() * tensor.element_size()
     return tensor.new_empty(0).set_(tensor.untyped_storage()[start : start + tensor.nbytes], 0, tensor.shape) if tensor.nbytes else tensor.clone()
@@ -122,7 +122,7 @@ def _archived(value: Any) -> _Archive:
 
 @functools.lru_cache(maxsize=None)
 def _follow_storages() -> None:
-    """`torch.save` asks each tagger for the device of each storage. This one has no answer."""
+    """`torch.save` asks each tagger for the device of each storage. Muster's tagger notes the storage and gives no answer."""
 
     def tag(storage: Any) -> None:
         archive = getattr(_saving, "archive", None)

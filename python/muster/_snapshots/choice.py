@@ -1,4 +1,4 @@
-"""Asks the master from which state training continues. A rank only reports what it has found."""
+"""Asks the master from which state training continues. A rank only reports its findings."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class Found(NamedTuple):
     """The state that the master has named.
 
     source: the rank that reads a replicated state for all
-    is_unstored: only the ranks' own snapshots have it
+    is_unstored: only the ranks' own snapshots have the state
     """
 
     point: Point
@@ -55,7 +55,7 @@ class Decision(NamedTuple):
 
 class Choice:
     """retire: ends a managed worker without a failure
-    newest_step: of all states that `find` has named, or that have failed to load; 0 without any
+    newest_step: of all states that `find` has named, or that have failed to load; 0 if there is no such state
     """
 
     def __init__(self, agent: Connection, generation: int, retire: Callable[[str], NoReturn] | None = None) -> None:
@@ -65,7 +65,7 @@ class Choice:
     def find(self, is_sharded: bool = True, problem: str = "") -> Found | None:
         """Called by all ranks. Returns the state to read; None if there is none that may load.
 
-        problem: tagged; why this rank could not read the one before"""
+        problem: tagged; why this rank could not read the previous state"""
         answer = self._agent.requests.send("findState", generation=self._generation, sharded=is_sharded, problem=problem).result()
         self.newest_step = max(self.newest_step, answer["step"])
         if not answer.get("restoreFrom"):
@@ -73,7 +73,7 @@ class Choice:
         return Found(Point(answer["restoreGeneration"], answer["step"], answer["restoreFrom"]), answer["sourceRank"], answer["unstored"])
 
     def ask(self, facts: Facts) -> Decision:
-        """Called by one rank, for all."""
+        """Called by one rank, for all ranks."""
         answer = self._agent.requests.send(
             "chooseResume",
             generation=self._generation,
@@ -93,7 +93,7 @@ class Choice:
         return self.obey(self.ask_together(facts, rank))
 
     def ask_together(self, facts: Facts, rank: int) -> Decision:
-        """Called by all ranks, of which the first asks."""
+        """Called by all ranks, of which rank 0 asks."""
         return Decision(*gather(None if rank else tuple(self.ask(facts)))[0])
 
     def obey(self, decision: Decision) -> Decision:
@@ -119,9 +119,9 @@ class Choice:
         os._exit(FENCED)
 
 
-def signs(**found: object) -> list[str]:
-    """Returns the names of what is so, as in the Java enum `Sign`."""
-    return [name for name, is_so in found.items() if is_so]
+def signs(**conditions: object) -> list[str]:
+    """Returns the names of the conditions that hold, as in the Java enum `Sign`."""
+    return [name for name, holds in conditions.items() if holds]
 
 
 def unreadable(point: Point, problem: str, is_partial: bool = False) -> str:

@@ -1,6 +1,6 @@
 """A rank's conversation with its agent about snapshots: buffers, their completion, storage, and loading.
 
-What goes into a snapshot is up to its users: `saver` has the state that recovers in place, `hoststates` that of
+The client's users choose a snapshot's content: `saver` the state that recovers in place, `hoststates` the state of
 `muster.checkpoint`, and `store` a framework's files.
 """
 
@@ -34,13 +34,13 @@ def never() -> bool:
 
 
 def _address(gpu: torch.device | None) -> str | None:
-    """On the PCI bus, by which the agent finds the GPU's NUMA node. PyTorch tells it from 2.8 on."""
-    of: Any = gpu and torch.cuda.get_device_properties(gpu)
-    return f"{of.pci_domain_id:04x}:{of.pci_bus_id:02x}:{of.pci_device_id:02x}.0" if hasattr(of, "pci_bus_id") else None
+    """The GPU's address on the PCI bus, by which the agent finds its NUMA node. PyTorch reports the address from 2.8 on."""
+    device: Any = gpu and torch.cuda.get_device_properties(gpu)
+    return f"{device.pci_domain_id:04x}:{device.pci_bus_id:02x}:{device.pci_device_id:02x}.0" if hasattr(device, "pci_bus_id") else None
 
 
 def disk_of(welcome: dict[str, Any]) -> str | None:
-    """Where states go for which shared memory has no room; None: nowhere."""
+    """The folder for states for which shared memory has no room; None if there is no such folder."""
     return (welcome.get("snapshots") or [None])[-1]
 
 
@@ -53,8 +53,8 @@ def scratch_on_disk(welcome: dict[str, Any]) -> str | None:
 class Point(NamedTuple):
     """A saved state.
 
-    generation: that has saved it
-    number: its step for the agent, which counts on through the trainings of a script
+    generation: the generation that has saved the state
+    number: the state's step for the agent, which counts on through the trainings of a script
     """
 
     generation: int
@@ -63,20 +63,20 @@ class Point(NamedTuple):
 
     @staticmethod
     def of(form: dict[str, Any]) -> Point | None:
-        """The one that the master has chosen for a group."""
+        """The state that the master has chosen for a group."""
         return Point(form["restoreGeneration"], form["startStep"], form["restoreFrom"]) if form.get("restoreFrom") else None
 
 
 class Reserved(NamedTuple):
-    """setup_ns: spent on a new buffer, which says nothing about the next snapshot"""
+    """setup_ns: the time spent on a new buffer, which says nothing about the next snapshot"""
 
     buffer: Buffer
     setup_ns: int
 
 
 class Client:
-    """A state is written into a buffer from `reserve`, and `complete` then makes it a snapshot. Methods raise OSError. Those that
-    wait take `gives_up`, which is asked whenever the agent has sent something.
+    """A state is written into a buffer from `reserve`, and `complete` then makes it a snapshot. Methods raise OSError. Methods that
+    wait take `gives_up`, which is asked whenever the agent has sent a message.
     """
 
     has_files = False  # this process has told its agent that the master is to time its snapshots
@@ -90,19 +90,19 @@ class Client:
         self._is_held = False
         self._kept: Future[Any] | None = None  # the answer to the newest `complete`
 
-    # ---- what the master paces by
+    # ---- reports by which the master paces snapshots
 
     def announce(self, generation: int, number: int, world_sizes: Sequence[int] | None, reason: str, durable: bool) -> None:
         """The snapshots after this number are a framework's files.
 
-        world_sizes: that can load them; empty: any; None: as before
+        world_sizes: the sizes that can load these snapshots; empty: any; None: as before
         durable: whether the master times and stores them; it copies them to other hosts in any case"""
         Client.has_files = durable
         sizes = None if world_sizes is None else list(world_sizes)
         self._link.send("savesFiles", generation=generation, step=number, worldSizes=sizes, reason=reason, durable=durable)
 
     def estimate(self, generation: int, blocked_ns: int, step_ns: int) -> None:
-        """What the first snapshot will cost."""
+        """Reports the expected cost of the first snapshot."""
         self._link.send("estimate", generation=generation, blockedNs=blocked_ns, stepNs=step_ns)
 
     def failed(self, generation: int, number: int, problem: str) -> None:
@@ -123,10 +123,10 @@ class Client:
         gpu: torch.device | None = None,
         **request: Any,
     ) -> Reserved | None:
-        """A buffer for tensors like these. None if it has given up, or all buffers are being read; the last snapshot waits for one.
+        """A buffer for tensors like these. None after `gives_up`, or if all buffers are being read; the last snapshot waits instead.
 
         make_room: called before the agent allocates
-        gpu: the one that copies into the buffer
+        gpu: the GPU that copies into the buffer
         request: the fields of the message `reserve`"""
         layout, started_ns = self._file.describe(found), time.monotonic_ns()
         if not self._preparation.wait(gives_up):
@@ -176,7 +176,7 @@ class Client:
         return not self._is_held and (self._kept is None or self._kept.done())
 
     def settle(self, gives_up: Callable[[], bool] = never) -> str | None:
-        """Waits until it `is_free`. Returns why the newest state that was completed is no snapshot."""
+        """Waits until `is_free` holds. Returns why the newest state that was completed is no snapshot."""
         self._requests.wait_for(lambda: self.is_free() or gives_up())
         if not self.is_free() or (self._kept and self._kept.exception()):
             return STOPPING
@@ -187,7 +187,7 @@ class Client:
         return os.path.exists(self._path)
 
     def persist(self, generation: int, number: int, **request: Any) -> Future[Any]:
-        """Brings this rank's snapshot to storage, outside the master's rounds."""
+        """Brings this rank's snapshot to storage, outside the master's checkpoint rounds."""
         return self._requests.send("persist", generation=generation, step=number, **request)
 
     # ---- loading
@@ -204,10 +204,10 @@ class Client:
         """The tensors of a saved state, which belong to the caller.
 
         parts: tensors that say which shards are wanted
-        live: tensors that receive the saved ones of their name, type and shape. After an error, they may hold anything
+        live: tensors that receive the saved tensors of their name, type and shape. After an error, they may hold anything
         names: `whole` or `prefixes`, as in the message `recall`"""
         folder = os.path.dirname(self._path)
-        await_room(folder, gives_up)  # or a sound state would count as one that does not load
+        await_room(folder, gives_up)  # or a sound state would count as unloadable
         if parts:
             self._file.describe(parts)
         state = {"restoreGeneration": point.generation, "startStep": point.number, "restoreFrom": point.place}

@@ -1,4 +1,4 @@
-"""What the first snapshot of a large state will cost, so that the master can fit it into the overhead budget."""
+"""Estimates the cost of the first snapshot of a large state, so that the master can fit it into the overhead budget."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from .buffers import LARGE_BYTES_MIN
 
 STEPS = 3  # the first two warm up; without an estimate, the eighth is saved
 FIRST_NS_PER_BYTE = 2.0  # mostly page faults
-FIRST_NS_MAX = 1_500_000_000  # they are paid once in any case, so they must not leave a run unsaved for long
+FIRST_NS_MAX = 1_500_000_000  # the page faults are paid once in any case, so they must not leave a run unsaved for long
 
 
 class Estimate:
-    """Sent once in each group."""
+    """The estimate is sent once in each group."""
 
     def __init__(self, client: Any) -> None:
         self._client = client
@@ -24,7 +24,7 @@ class Estimate:
         self._due: int | None = None  # step
 
     def note(self, run: RunView) -> None:
-        """At least once in each step."""
+        """Called at least once in each step."""
         if run.generation != self._generation:
             self._generation, self._due = run.generation, run.step + STEPS
         if self._due is None or run.step < self._due:
@@ -39,6 +39,6 @@ def first_ns(size: int) -> int:
 
 
 def size_of_state(state: Any) -> int:
-    """Without `state_dict`, which may communicate."""
+    """The state's size in bytes, found without `state_dict`, which may communicate."""
     parameters = [parameter for layer in state.layers() for parameter in layer.parameters(recurse=False)]
     return sum({id(tensor): size_of(stored(tensor)) for tensor in (*parameters, *state.steady())}.values())

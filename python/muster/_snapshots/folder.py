@@ -28,10 +28,10 @@ from . import memory_file
 
 CHUNK_BYTES = 16 << 20
 
-# Files that only their own rank reads whole. DeepSpeed insists that those of the other ranks exist.
+# Files that only their own rank reads whole. DeepSpeed insists that the other ranks' files exist.
 OF_ONE_RANK = r"zero_pp_rank_\d+.*optim_states\.pt$|rng_state_\d+\.pth$|^muster/|\.distcp$|(^|/)rank-\d+($|[./])"
 WITHOUT_MODEL_PARALLELISM = r"|zero_pp_rank_\d+_mp_rank_00_model_states\.pt$"
-# Those of them that are read with `torch.load`.
+# The files among those that are read with `torch.load`.
 LOADED = r"zero_pp_rank_\d+.*optim_states\.pt$|^muster/shards-\d+\.pt$|(^|/)rank-\d+\.pt$"
 
 
@@ -42,9 +42,9 @@ class Range(NamedTuple):
 
 
 class Folder:
-    """All ranks make and remove it together.
+    """All ranks make and remove the folder together.
 
-    files: this rank's. They are used up
+    files: this rank's files; the constructor empties the dict
     leads: this is the first of the ranks that share the folder
     """
 
@@ -105,8 +105,8 @@ class Folder:
             file.write(view_of(content))
 
     def fetch(self, names: list[str]) -> None:
-        """Called by all ranks, each with the files of other ranks that it will read. What a rank has loaded from such a file
-        of its own is invalid afterwards."""
+        """Called by all ranks, each with the files of other ranks that it will read. Tensors that a rank has loaded from such
+        a file of its own are invalid afterwards."""
         for name in set().union(*gather(names)).intersection(self._in_memory):
             self._move(name, self._in_memory.pop(name))
         self._fetch([Range(name, 0, (self.path / name).stat().st_size) for name in names])
@@ -146,7 +146,7 @@ class Folder:
 def _one_of_each_rank(names: list[list[str]]) -> set[str]:
     """The files of those kinds of which each rank has exactly one. Other kinds, and those of another world size, have several readers.
 
-    names: by rank"""
+    names: the file names, by rank"""
     kinds: dict[str, list[tuple[int, str]]] = collections.defaultdict(list)
     for rank, name in ((rank, name) for rank, own in enumerate(names) for name in own if re.search(LOADED, name)):
         kinds[re.sub(r"\d+", "", name)].append((rank, name))

@@ -42,7 +42,7 @@ def load(content: torch.Tensor, plain: Callable[..., Any], *more: Any, **named: 
 
 
 class _Copying(io.RawIOBase):
-    """Unlike `BytesIO`, it does not copy its content first."""
+    """Unlike `BytesIO`, this file does not copy its content first."""
 
     def __init__(self, content: torch.Tensor) -> None:
         self._content, self._at = content, 0

@@ -14,7 +14,7 @@ from .._tensors import captures
 from .buffers import Buffers
 from .estimate import STEPS
 
-TABLE_BYTES_PER_TENSOR = 256  # its name and shape
+TABLE_BYTES_PER_TENSOR = 256  # for the tensor's name and shape
 BYTES_PER_CHECKSUM_BYTE = 1 << 14
 POLL_SECONDS = 0.05
 
@@ -22,7 +22,7 @@ POLL_SECONDS = 0.05
 def is_time(since: int, until: int, on_gpu: bool) -> bool:
     """since, until: steps of this training so far, and to its first snapshot
 
-    On CPUs the work takes cores from the steps, so it waits until half of the interval has passed. A short run is spared it."""
+    On CPUs the work takes cores from the steps, so it waits until half of the interval has passed. A short run is spared the work."""
     return on_gpu or (since > STEPS and until <= since)
 
 
@@ -32,7 +32,7 @@ def buffer_bytes(sizes: Iterable[int]) -> int:
 
 
 class Preparation:
-    """Whatever fails here is left to the first snapshot, which tries again and reports it."""
+    """An error here is ignored; the first snapshot tries again and reports the error."""
 
     def __init__(self, buffers: Buffers) -> None:
         self._buffers = buffers
@@ -40,7 +40,7 @@ class Preparation:
 
     def begin(self, ask: Callable[[], Any], gpu: torch.device | None) -> None:
         """ask: returns the future of the agent's answer
-        gpu: that will copy into the buffers"""
+        gpu: the GPU that will copy into the buffers"""
         if self._thread and self._thread.is_alive():
             return
         self._thread = threading.Thread(target=self._map, args=(ask(), gpu), daemon=True, name="muster-buffers")
@@ -60,7 +60,7 @@ class Preparation:
                         buffer.register()
 
     def wait(self, gives_up: Callable[[], bool] = lambda: False) -> bool:
-        """Before the buffers are used. Returns False if it has given up."""
+        """Called before the buffers are used. Returns False if `gives_up` has ended the wait."""
         while self._thread and self._thread.is_alive():
             if gives_up():
                 return False

@@ -23,11 +23,11 @@ def weights(run: str | os.PathLike[str], model: str | None, step: int | None) ->
         if ended.returncode:
             raise RuntimeError(ended.stderr.strip())
         sys.stderr.write(ended.stderr)
-        return dict(load_file(file))  # which maps the file, and so outlives its name
+        return dict(load_file(file))  # the tensors map the file, and so outlive its name
 
 
 def _command() -> str:
-    """That of this checkout, of this Python's installation, or on the path."""
+    """The command `muster` of this checkout, of this Python's installation, or on the path."""
     places = [Path(__file__).parents[3], Path(sys.executable).parent, *os.get_exec_path()]
     found = shutil.which("muster", path=os.pathsep.join(map(str, places)))
     if found is None:

@@ -1,6 +1,6 @@
-"""Receives a saved state from the agent, through the few slots of shared memory that the Java class Ring fills.
+"""Receives a saved state from the agent, through the few ring slots of shared memory that the Java class Ring fills.
 
-Each parcel is copied once, into the tensor that will train where the caller has one.
+Each parcel is copied once, into the tensor that will train where the caller has such a tensor.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from .._tensors.memory import prefer_huge_pages
 from .._tensors.tensors import DTYPES, LENGTH, SPARED_BYTES, as_bytes
 from .buffers import LARGE_BYTES_MIN
 
-PARCEL = struct.Struct("<6q")  # slot, tensor, offset in the tensor, bytes of a run, runs, distance between runs
+PARCEL = struct.Struct("<6q")  # ring slot, tensor, offset in the tensor, bytes of a run, runs, distance between runs
 POLL_SECONDS = 0.1
 PASSING = "muster."  # begins the names of files and records, which are dropped once they are loaded
 
@@ -53,7 +53,7 @@ class Ring:
     def receive(self, answer: Future[Any]) -> dict[str, torch.Tensor]:
         """Returns the tensors by name, or raises OSError.
 
-        answer: to the request that has named `path`"""
+        answer: the answer to the request that has named `path`"""
         answer.add_done_callback(lambda _: self._wake())
         while self._has_data(self._listener, answer.done) and not answer.done():
             with self._listener.accept()[0] as agent, contextlib.suppress(ConnectionError):  # the answer names the cause
@@ -88,7 +88,7 @@ class Ring:
         return received
 
     def _serve(self, agent: socket.socket) -> None:
-        """Ends with the connection."""
+        """Copies parcels until the connection ends."""
         table = json.loads(self._read(agent, LENGTH.unpack(self._read(agent, LENGTH.size))[0]))
         with open(table["file"], "r+b") as file:
             slots = torch.frombuffer(mmap.mmap(file.fileno(), 0), dtype=torch.uint8).view(table["slots"], -1).unbind()

@@ -29,13 +29,13 @@ LAST_TRIES = 10
 
 
 def _is_untried(run: RunView) -> bool:
-    """Whether reloaded code holds only the step that it has read. Its copy must not take the place of that snapshot: it may
+    """Whether reloaded code holds only the step that it has read. Its copy must not replace that snapshot, since the copy may
     have objects that the next reload lacks."""
     return bool(revision() and run.form.get("restoreFrom") and run.held == run.form["startStep"])
 
 
 def _needs(run: RunView, is_large: bool = True) -> dict[str, Any]:
-    """What the agent plans this host's buffers by. Only a large state does without a second buffer because it has replicas."""
+    """The figures by which the agent plans this host's buffers. Only a large state does without a second buffer because it has replicas."""
     hosts = run.form.get("hostOf") or [0] * run.world_size
     return {
         "savers": hosts.count(hosts[run.rank]) if run.sharded else 1,
@@ -45,12 +45,12 @@ def _needs(run: RunView, is_large: bool = True) -> dict[str, Any]:
 
 
 def _large_buffer(run: RunView) -> tuple[int, torch.device | None] | None:
-    """The size of a buffer for this state, and its GPU. All ranks with a shard call it together, as they save."""
+    """The size of a buffer for this state, and its GPU. All ranks with a shard call this together, as they save."""
     try:
         if not run.sharded and size_of_state(run.state) < LARGE_BYTES_MIN:
             return None
         found = run.tensors(run.step)
-    except (OSError, TypeError):  # the first snapshot reports it
+    except (OSError, TypeError):  # the first snapshot reports the error
         return None
     if completion.unchecked():  # a `state_dict` has communicated
         completion.arrived()
@@ -61,7 +61,7 @@ def _large_buffer(run: RunView) -> tuple[int, torch.device | None] | None:
 def read_parts(state: Any, recall: Callable[[Any, list[str]], dict[str, Any]]) -> dict[str, Any]:
     """The parts that `state` has, of a saved state that may lack some of its objects.
 
-    recall: takes the tensors that say which parts are wanted, and the names of those that are wanted whole where
+    recall: takes the tensors that say which parts are wanted, and the names of the tensors that are wanted whole where
         they exist; raises OSError"""
     whole = state.whole() + state.optional()
     try:
@@ -75,9 +75,9 @@ def read_parts(state: Any, recall: Callable[[Any, list[str]], dict[str, Any]]) -
 
 class Saver:
     """The step thread waits for one copy of a state in host memory, and the agent does the rest. A state on a GPU is
-    copied during the next step, whose update waits for that.
+    copied during the next step, whose update waits for the copy.
 
-    make_room: frees what a snapshot of a large state makes needless"""
+    make_room: frees the memory that a snapshot of a large state makes needless"""
 
     def __init__(self, agent: Agent) -> None:
         self._agent = agent
@@ -85,15 +85,15 @@ class Saver:
         self._estimate = Estimate(self._client)
         self._first = (0, 0)  # the newest generation, and its first step
         self._unprepared: tuple[int, torch.device | None] | None = None
-        self._setup_ns = 0  # that this snapshot has spent on a new buffer, which says nothing about the next
+        self._setup_ns = 0  # spent on a new buffer, which says nothing about the next snapshot
         self.make_room: Callable[[], None] = lambda: None
-        self._saved: tuple[int, int] | None = None  # generation and step of the newest
+        self._saved: tuple[int, int] | None = None  # generation and step of the newest snapshot
         self._writer = Writer(self._client.buffers)
         self._waited_ns = 0  # by updates and comparisons, since the last snapshot began
 
     @charged(SNAPSHOTS)
     def after(self, run: RunView, replicas: Any = None) -> None:
-        """A step is committed: saves it when it is its turn and the agent has done with the last.
+        """A step is committed: saves the step if a snapshot is due and the agent has completed the previous snapshot.
 
         replicas: the `ReplicaWatch`, whose comparison is part of a snapshot's cost"""
         every = self._agent.save_every
@@ -112,7 +112,7 @@ class Saver:
         self._writer.write_stripe(run)
 
     def _prepare(self, run: RunView, every: int) -> None:
-        """Between the first step of a group, when the optimizer has its state, and its first snapshot."""
+        """Prepares the buffers between a group's first step, when the optimizer has its state, and the first snapshot."""
         if self._first[0] != run.generation:
             self._first, self._unprepared = (run.generation, run.step), _large_buffer(run)
         if self._unprepared:
@@ -127,7 +127,7 @@ class Saver:
         if self._agent.save_every:
             self._estimate.note(run)
         started = time.monotonic_ns()
-        # The agent keeps two snapshots of a rank. If a rank could get two ahead of another, no step would be complete.
+        # The agent keeps two snapshots of a rank. If a rank could get two snapshots ahead of another rank, no step would be complete.
         awaited = run.sharded and self._agent.save_every == 1 and not self._client.is_free()
         if awaited or not self._writer.copied.is_set():
             self._writer.copied.wait()
@@ -136,7 +136,7 @@ class Saver:
             self._waited_ns += time.monotonic_ns() - started
 
     def _await_agent(self, run: RunView) -> None:
-        """Until it has done with the last snapshot, or the group is over."""
+        """Waits until the agent has completed the last snapshot, or the group is over."""
         self._client.settle(lambda: self._agent.over(run.generation))
 
     def _settle(self) -> str | None:
@@ -153,8 +153,8 @@ class Saver:
         self._writer.finish()
 
     def last(self, run: RunView) -> None:
-        """No step follows: saves this one, and waits until the host has it. Snapshots that are on their
-        way elsewhere may be in the way of this one for a moment."""
+        """No step follows: saves this step, and waits until the host has the snapshot. Earlier snapshots that are
+        being copied elsewhere may occupy the buffers for a moment."""
         for _ in range(LAST_TRIES):
             if not self._agent.save_every or self._agent.over(run.generation):
                 return
@@ -172,13 +172,13 @@ class Saver:
         return True
 
     def _has(self, generation: int, step: int) -> bool:
-        """Whether the agent has made a snapshot of it; waits until that is known."""
+        """Whether the agent has made a snapshot of this step; waits until that is known."""
         return not self._settle() and self._saved == (generation, step) and self._client.has_file()
 
     def at_end(self, order: dict[str, Any], run: RunView) -> None:
-        """The job ends, the group has: hands over what this process holds.
+        """The job is ending, and the group has ended: hands over the state that this process holds.
 
-        run: the last one that it entered; None: none"""
+        run: the last `Run` that this process entered, or None"""
         held = run.held if run else -1
         problem = None if held > 0 else "this worker has no committed state"
         if held > 0 and not self._has(run.generation, held):
@@ -193,12 +193,12 @@ class Saver:
             held = run.leaves()
             if held > 0 and run.form["shards"] and not _is_untried(run) and not self._has(run.generation, held):
                 self._hand_over(run.form, run, held)
-        except Exception as problem:  # noqa: BLE001 - what it failed of is told, not this
+        except Exception as problem:  # noqa: BLE001 - the rank's original error is reported, not this error
             print(f"the failing rank could not save its state of step {run.step}: {problem!r}", file=sys.stderr, flush=True)
 
     def bequeath(self, run: RunView) -> None:
-        """This process is replaced after it has left its group, and so may all others be. One process of a host saves a
-        replicated state, also if it is not the one that makes the snapshots."""
+        """This process is replaced after it has left its group, and all other processes may be too. One process of a host saves a
+        replicated state, even if another process usually makes the snapshots."""
         form = run.form
         if run.held <= 0 or _is_untried(run) or not disk_of(self._agent.welcome) or self._has(run.generation, run.held):
             return
@@ -228,7 +228,7 @@ class Saver:
         return self._settle()
 
     def _target(self, found: dict[str, Any], run: RunView, point: dict[str, int], last: bool) -> Buffer | None:
-        """Where the state is to be written. None: this snapshot is left out. Raises OSError if there is no room."""
+        """The buffer for the state. None: this snapshot is left out. Raises OSError if there is no room."""
         is_large = sum(map(size_of, tensors_of(found).values())) >= LARGE_BYTES_MIN
         self._writer.await_stripes()  # of a snapshot that an error has cut short
         gives_up = self._agent.is_stopped if last else lambda: self._agent.over(point["generation"])
@@ -278,12 +278,12 @@ class Saver:
             keep()
 
     def _failed(self, generation: int, step: int, problem: Exception) -> None:
-        """Training without snapshots is better than none, and the next may have room."""
+        """Training without snapshots is better than no training, and the next snapshot may have room."""
         if not self._agent.over(generation):
             self._client.failed(generation, step, str(problem))
 
     def recall(self, form: dict[str, Any], state: Any) -> dict[str, Any]:
-        """The tensors that `state` needs of what the group starts from, with the records of ranks; OSError: they
+        """The tensors that `state` needs from the group's saved state, with the records of ranks. Raises OSError if they
         cannot be read. Most of them are the state's own tensors, which are overwritten."""
         if not state.whole():
             return self._recall(form, state, None, None)

@@ -1,6 +1,6 @@
 """Files of `torch.save` for a script that Muster has not started, and that therefore has no run's key.
 
-A file is loaded as `torch.load` does by default. If that refuses an object in it, the file needs the user's signature."""
+A file is loaded as `torch.load` does by default. If `torch.load` refuses an object, the file needs the user's signature."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ REFUSES_CODE = hasattr(torch.serialization, "get_unsafe_globals_in_checkpoint") 
 
 
 class _Hashing:
-    """Hashes what is written, since the file may be changed before it could be read back."""
+    """Hashes the bytes as they are written, since the file may be changed before it could be read back."""
 
     def __init__(self, file: BinaryIO) -> None:
         self._file, self.sha256, self.flush = file, hashlib.sha256(), file.flush
@@ -56,7 +56,7 @@ def load(path: str) -> Any:
         with torch.serialization.safe_globals(_plain_data()):
             state, content = torch.load(path, map_location="cpu"), None
     except pickle.UnpicklingError:
-        state, content = None, Path(path).read_bytes()  # what is verified must be what is loaded
+        state, content = None, Path(path).read_bytes()  # the same bytes must be verified and loaded
     digest = hashlib.sha256(content or b"").digest()
     signed = gather(digest if content is not None and _is_signed(path, digest) else None)
     if content is None:
@@ -70,14 +70,14 @@ def load(path: str) -> Any:
 
 
 def _plain_data() -> list[Any]:
-    """What scripts commonly save beside tensors, such as the state of NumPy's generator. Such files then need no key."""
+    """The classes and functions that scripts commonly save in addition to tensors, as for NumPy's generator. Such files need no key."""
     allowed: list[Any] = [argparse.Namespace]
     if "numpy" in sys.modules:
         numpy = importlib.import_module("numpy")
         allowed += numpy.ndarray, numpy.dtype, numpy.zeros(0).__reduce__()[0], numpy.float64().__reduce__()[0]
         allowed += {type(numpy.dtype(code)) for code in "?bBhHiIlLefd"}
-    known = torch.serialization.get_safe_globals()  # the context would remove those of the script
-    return [each for each in allowed if each not in known]
+    registered = torch.serialization.get_safe_globals()  # the context would remove the script's own entries
+    return [each for each in allowed if each not in registered]
 
 
 def _is_signed(path: str, digest: bytes) -> bool:

@@ -23,7 +23,7 @@ def gpu_of(found: dict[str, Any]) -> torch.device | None:
 
 
 def names_of(steady: Iterable[Any], found: dict[str, Any]) -> set[str]:
-    """The names of the tensors in `found` that share their memory with one of these."""
+    """The names of the tensors in `found` that share their memory with one of the `steady` tensors."""
     places = {_storage(tensor) for tensor in steady if tensor.is_cuda}
     return {name for name, value in found.items() if _tensor(value).is_cuda and _storage(_tensor(value)) in places}
 
@@ -32,10 +32,10 @@ class Staging:
     """One copy is under way at most.
 
     Tensors that only an update changes are copied on a stream of their own, so the update has to wait: for `finish`, or through
-    `hold_update`. All others, such as running means, are copied on the current stream, ahead of the step that changes them.
+    `hold_update`. All other tensors, such as running means, are copied on the current stream, ahead of the step that changes them.
 
     A write through `.data` leaves no trace on the host, and a script may undo it before the copy ends. So the GPU compares the
-    checksums of the very bytes that it has sent with those that the tensors had at `begin`.
+    checksums of the very bytes that it has sent with the checksums that the tensors had at `begin`.
     """
 
     def __init__(self) -> None:
@@ -112,7 +112,7 @@ class Staging:
 
 
 def _send(batch: list[device_sums.Span], rooms: Mapping[Any, torch.Tensor]) -> torch.Tensor:
-    """Returns the checksum of what the rooms get."""
+    """Copies the batch into its rooms, and returns the checksum of the bytes sent."""
     content, at = device_sums.joined(batch), 0
     for span in batch:
         size = size_of(span.source)

@@ -1,6 +1,6 @@
 """Finds out which pieces of a framework's files stay as they are from a snapshot until the next update.
 
-A file does not say what its pieces are, so each is watched once. It is then copied during the next step, or never.
+A file does not say what its pieces are, so each piece is watched once. Only an unchanged piece is copied during the next step.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ class _Watched(NamedTuple):
 
 
 class Steadiness:
-    """For the training's thread."""
+    """Only the training thread uses this class."""
 
     def __init__(self) -> None:
         self._is_steady: dict[Hashable, bool] = {}
@@ -39,14 +39,14 @@ class Steadiness:
         return {key for key, is_steady in self._is_steady.items() if is_steady}
 
     def watch(self, pieces: Mapping[Hashable, torch.Tensor]) -> None:
-        """At a snapshot, with its pieces on one GPU."""
+        """Called at a snapshot, with its pieces on one GPU."""
         self.steady()
         self._is_steady = {key: is_steady for key, is_steady in self._is_steady.items() if key in pieces}
         new = {key: piece for key, piece in pieces.items() if key not in self._is_steady and len(piece) > SMALL_BYTES}
         self._watched = {key: _Watched(piece, piece.data_ptr(), _sums(piece)) for key, piece in new.items()}
 
     def compare(self) -> None:
-        """Before an update."""
+        """Called before an update."""
         watched, self._watched = self._watched, {}
         self._is_steady.update(dict.fromkeys(watched, False))
         kept = {key: each for key, each in watched.items() if each.piece.data_ptr() == each.address}  # FSDP frees a storage by its size

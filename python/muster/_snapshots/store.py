@@ -1,6 +1,6 @@
 """Keeps the files of a framework's own save in the agent's snapshots.
 
-Before each save the ranks meet. There they learn whether all have completed the save before, whose
+Before each save the ranks meet. There they learn whether all ranks have completed the previous save, whose
 buffers then stay untouched, and take the interval that rank 0 has from the master.
 """
 
@@ -41,7 +41,7 @@ Content = List[torch.Tensor]  # 1-D pieces of uint8, on the CPU or a GPU; the fi
 SLACK_BYTES = 1 << 20  # that the agent adds to each buffer
 TEMPORARY_BYTES_MAX = 64 << 20  # that a framework's save may allocate on the GPU, and a copy may keep during the next step
 
-stop_points: StopPoints | None = None  # set by the hooks; without them, a stop saves nothing
+stop_points: StopPoints | None = None  # set by the hooks; without hooks, a stop saves nothing
 _member: Member | None = None
 _store: Store | None = None
 
@@ -50,7 +50,7 @@ class StopPoints(Protocol):
     """The ends of steps, at one of which all ranks end when the run stops."""
 
     def reached(self) -> bool:
-        """Passes a point. Returns True if the ranks end at this one."""
+        """Passes a point. Returns True if the ranks end at this point."""
 
     def end(self, line: str) -> None:
         """Prints the line and exits."""
@@ -60,7 +60,7 @@ class StopPoints(Protocol):
 
 
 class Saved(NamedTuple):
-    """files: this rank's, by relative path. At another world size, the first rank of each node has those of all former ranks."""
+    """files: this rank's files, by relative path. At another world size, the first rank of each node has the files of all former ranks."""
 
     step: int
     world_size: int
@@ -68,7 +68,7 @@ class Saved(NamedTuple):
 
 
 class Figures(NamedTuple):
-    """The highest of all ranks. They pass from one start to the next with a snapshot.
+    """The maxima over all ranks. A snapshot carries them from one start to the next.
 
     cost_ns: of a snapshot; 0: unknown
     """
@@ -78,8 +78,8 @@ class Figures(NamedTuple):
 
 
 def meets(number: int, every: int, newest: int) -> bool:
-    """Whether the ranks compare their intervals after this step. A new one follows a save, and reaches each rank at another
-    step, so they also look for it 8, 16, 32, … steps later.
+    """Whether the ranks compare their intervals after this step. A new interval follows a save, and reaches each rank at
+    another step, so the ranks also look for it 8, 16, 32, … steps later.
 
     newest: the step of the last save, or of the start"""
     since = number - newest
@@ -87,7 +87,7 @@ def meets(number: int, every: int, newest: int) -> bool:
 
 
 def claim(owner: str) -> Store | None:
-    """All ranks, once they have their default process group. None if the job makes no snapshots, the script saves through
+    """Called by all ranks, once they have their default process group. None if the job makes no snapshots, the script saves through
     `muster.checkpoint` or recovers in place, or this process has another owner."""
     global _store
     if _store is None:
@@ -106,7 +106,7 @@ def peek(owner: str) -> Saved | None:
 
 
 def before_update() -> None:
-    """Called ahead of every optimizer's step. A snapshot may still be copying what that step changes."""
+    """Called ahead of every optimizer's step. A snapshot may still be copying the tensors that this step changes."""
     if _store:
         _store.before_update()
 
@@ -117,7 +117,7 @@ def settled_step() -> int:
 
 
 def unclaimed() -> Choice | None:
-    """For a training without snapshots. None if the job makes none, or they have another owner."""
+    """The `Choice` for a training without snapshots. None if the job makes no snapshots, or they have another owner."""
     member = None if _store else _this_member()
     return member.choice if member else None
 
@@ -154,13 +154,13 @@ class Store:
         self._world_sizes: list[int] = []
         self._binding = ""
         self._reason, self._durable = "", True
-        self._loaded = 0, 0  # its step and number
+        self._loaded = 0, 0  # the step and number of the loaded snapshot
         self._offset = 0  # from a step to the number of its snapshot, which only grows within a process
         self._newest = 0  # the number of the last save, or of the start
         self._asked = 0  # the number at the last `is_due`
         self._begun: int | None = None  # the number at which the current training began
         self._has_saved = self._has_met = self._has_estimated = self._stops = False
-        self._rehearses = False  # the save that is due only shows the size of the files
+        self._only_prepares = False  # the save that is due only measures the files, to prepare the buffers
         self._every = self._size = self._total_size = self._savers = 0
         self._figures = Figures()
         self._steps_ns: collections.deque[int] = collections.deque(maxlen=RECENT_STEPS)
@@ -169,7 +169,7 @@ class Store:
 
     @property
     def folder(self) -> Path:
-        """For small scratch files, in shared memory. It is removed with the run."""
+        """A folder for small scratch files, in shared memory. It is removed with the run."""
         return self._scratch(0)
 
     def room(self, size: int) -> Path:
@@ -187,7 +187,7 @@ class Store:
     def load(self, of_any_size: bool = False) -> Saved | None:
         """The newest whole snapshot or checkpoint of an earlier start of this run. None once this process has saved.
 
-        of_any_size: also one that has named other numbers of ranks as the only ones"""
+        of_any_size: also accepts a state that is restricted to other world sizes"""
         loader = Loader(self._member, self.owner, gather, of_any_size)
         loaded = None if self._has_saved else loader.newest()
         self.foreign_step = loader.foreign_step
@@ -207,15 +207,15 @@ class Store:
 
     def skip(self, step: int, problem: str) -> None:
         """The snapshot that was due does not come."""
-        self._has_met = self._rehearses = False
+        self._has_met = self._only_prepares = False
         self._member.failed(step + self._offset, problem, self._durable)
         self._end_if_stopped(step, is_skipped=True)
 
     def begins(self, step: int, world_sizes: Sequence[int], reason: str, size: int = 0) -> None:
         """Training continues after this step.
 
-        world_sizes: that later groups may have; empty: any
-        reason: for that; a phrase that follows "because"
+        world_sizes: the sizes that later groups may have; empty: any
+        reason: why only those sizes; a phrase that follows "because"
         size: this rank's estimated bytes, which time the first snapshot"""
         if self._has_saved:
             self._offset = max(0, self._newest - step)
@@ -226,7 +226,7 @@ class Store:
         self._world_sizes, self._reason, self._size = sorted(world_sizes), reason, size
         self._meet()
         self._begun = self._newest = self._asked = step + self._offset
-        self._announce(max(self._newest, self._member.start))  # the former state counts until there is a new one
+        self._announce(max(self._newest, self._member.start))  # the former state counts until there is a new snapshot
         self._since_ns = time.monotonic_ns()
 
     def bind_size(self, reason: str) -> None:
@@ -244,11 +244,11 @@ class Store:
         self._member.announce(number, *self._sizes(), self._durable)
 
     def is_due(self, step: int, is_wanted: bool = False) -> bool:
-        """After a step, or after several; all ranks get the same answer. Unless the caller follows a stop by itself, it is also true at
-        the last step before one, and the process then ends in `save`. The first save of a large state may only prepare buffers.
+        """After a step, or after several; all ranks get the same answer. Unless the caller follows a stop by itself, the answer is also
+        true at the last step before a stop, and the process then ends in `save`. The first save of a large state may only prepare buffers.
 
         is_wanted: the caller saves this step in any case"""
-        self._rehearses, self._allocated = False, None
+        self._only_prepares, self._allocated = False, None
         if HostStates.in_use or self._begun is None:
             self.ends()
             return False
@@ -264,14 +264,14 @@ class Store:
         self._has_met = self._stops or number // self._every > passed.start // self._every
         if not (self._has_met or is_wanted or self._has_saved) and self._size >= LARGE_BYTES_MIN:
             on_gpu = torch.cuda.is_initialized()
-            self._has_met = self._rehearses = preparation.is_time(number - self._begun, -number % self._every, on_gpu)
+            self._has_met = self._only_prepares = preparation.is_time(number - self._begun, -number % self._every, on_gpu)
         if self._has_met and not is_wanted and torch.cuda.is_initialized():  # a wanted snapshot must not be lost to a change
             self._allocated = torch.cuda.memory_allocated(_gpu())
         self._charge(time.monotonic_ns() - self._waited_ns)
         return self._has_met
 
     def _meet(self) -> None:
-        """The wait in the meeting is not charged: it is one for the slowest rank's step."""
+        """The wait in the meeting is not charged, since it is a wait for the slowest rank's step."""
         member, started_ns = self._member, time.monotonic_ns()
         lacks = not self._is_complete()
         self._waited_ns = time.monotonic_ns() - started_ns
@@ -289,7 +289,7 @@ class Store:
         return self._newest - self._offset if self._is_complete() else 0
 
     def _is_complete(self) -> bool:
-        """Waits for the agent's word on this rank's last save."""
+        """Waits for the agent's answer to this rank's last save."""
         answer = self._completing.result() if self._completing else None
         if answer and answer.get("problem"):
             self._completing = None
@@ -316,9 +316,9 @@ class Store:
         last, views = last or self._stops, None
         is_again = last and durable and self._has_saved and step + self._offset == self._newest
         self._prepare(step, sum(piece.numel() for pieces in files.values() for piece in pieces), durable)
-        rehearses, self._rehearses = self._rehearses, False
+        only_prepares, self._only_prepares = self._only_prepares, False
         gpu = self._concurrent_gpu(files) if durable and not last else None
-        if rehearses and durable and not last:
+        if only_prepares and durable and not last:
             self._member.snapshots.prepare(files, self._savers, gpu)
             self._charge(began_ns)
             return None
@@ -330,7 +330,7 @@ class Store:
             views = None
         if persists and self._completing:
             self._member.persist(self._newest, self._total_size)
-        if not last:  # which takes no time from training, because none follows
+        if not last:  # the last save takes no time from training, because no step follows
             self._charge(began_ns)
         self._end_if_stopped(step)
         return views
@@ -352,7 +352,7 @@ class Store:
             self._member.snapshots.before_update()
 
     def _prepare(self, step: int, size: int, durable: bool) -> None:
-        """Has all collectives of a save."""
+        """Runs all collectives of a save."""
         is_news, self._durable = durable != self._durable, durable
         if self._begun is None:
             self.begins(step - 1, [], "")
@@ -393,7 +393,7 @@ class Store:
         return written.files
 
     def _charge(self, began_ns: int) -> None:
-        """To the snapshots, and not to the step."""
+        """Charges the time since `began_ns` to the snapshots, and not to the step."""
         spent_ns = time.monotonic_ns() - began_ns
         self._since_ns += spent_ns
         budget.spent_ns[SNAPSHOTS] += spent_ns

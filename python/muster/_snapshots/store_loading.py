@@ -1,4 +1,4 @@
-"""How all ranks come to read the same saved files, or none."""
+"""Makes all ranks read the same saved files, or no files."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .client import Point
 from .store_member import Member
 from .store_snapshots import GONE, NoFilesError
 
-IMPORT_SECONDS = 600  # by which one rank may be behind another before they have a process group
+IMPORT_SECONDS = 600  # by which one rank may lag behind another before the ranks have a process group
 
 
 class Loaded(NamedTuple):
@@ -28,10 +28,10 @@ class Loaded(NamedTuple):
 
 
 class Loader:
-    """All ranks call it together.
+    """All ranks call `newest` together.
 
     gather: returns a plain value of each rank
-    foreign_step: after `newest`, that of a state which was saved at another level or by another owner; else 0
+    foreign_step: after `newest`, the step of a state which was saved at another level or by another owner; else 0
     """
 
     def __init__(self, member: Member, owner: str, gather: Callable[[Any], list[Any]], of_any_size: bool = False) -> None:
@@ -39,7 +39,7 @@ class Loader:
         self.foreign_step = 0
 
     def newest(self) -> Loaded | None:
-        """Reads the state that the master names, and its next one for as long as that fails."""
+        """Reads the state that the master names, and asks for another state for as long as reading fails."""
         problem = ""
         while found := self._member.choice.find(problem=problem):
             try:
@@ -56,11 +56,11 @@ class Loader:
         files along."""
         member, own = self._member, [self._member.rank]
         notes, files = self._together(point, own, own if point.place == "storage" else [], is_needed=False)
-        told = self._gather(notes)
-        note = next((each[0] for each in told if each), None)
-        if note is None or (note["world_size"] == member.world_size and not all(told)):
+        all_notes = self._gather(notes)
+        note = next((each[0] for each in all_notes if each), None)
+        if note is None or (note["world_size"] == member.world_size and not all(all_notes)):
             raise UnreadableError("some ranks find no part of it on their nodes", not notes, is_partial=True)
-        if any(each and each[0] != note for each in told):
+        if any(each and each[0] != note for each in all_notes):
             raise UnreadableError("its parts belong to different saves", True)
         if note["owner"] != self._owner:
             raise NoFilesError()
@@ -74,7 +74,7 @@ class Loader:
         return Loaded(point, note, files)
 
     def _together(self, point: Point, notes_of: list[int], files_of: list[int], is_needed: bool = True) -> Any:
-        """is_needed: each of the notes"""
+        """is_needed: a missing note is an error"""
         found: Any = [], {}
         failure: Any = None
         try:
@@ -95,7 +95,7 @@ class Loader:
 class UnreadableError(Exception):
     """Raised on all ranks.
 
-    is_here: this one is among those that have failed
+    is_here: this rank is among the ranks that have failed
     is_partial: nothing is damaged
     """
 
@@ -111,12 +111,12 @@ class StoreGather:
         self._member = member
         self._store = dist.TCPStore(os.environ["MASTER_ADDR"], int(os.environ["MASTER_PORT"]), timeout=timedelta(seconds=IMPORT_SECONDS))
 
-    def __call__(self, told: Any) -> list[Any]:
+    def __call__(self, value: Any) -> list[Any]:
         store, member = self._store, self._member
         prefix = f"muster/files/{member.generation}"
         key = f"{prefix}/{store.add(f'{prefix}/calls/{member.rank}', 1)}"
-        store.set(f"{key}/{member.rank}", json.dumps(told))
-        if store.add(f"{key}/count", 1) == member.world_size:  # the last one collects, and leaves out repetitions
+        store.set(f"{key}/{member.rank}", json.dumps(value))
+        if store.add(f"{key}/count", 1) == member.world_size:  # the last rank collects, and leaves out repetitions
             distinct = dict.fromkeys(store.get(f"{key}/{rank}").decode() for rank in range(member.world_size))
             store.set(f"{key}/all", f"[{','.join(distinct)}]")
         return list(json.loads(store.get(f"{key}/all")))

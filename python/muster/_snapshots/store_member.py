@@ -1,4 +1,4 @@
-"""One rank of a script that resumes from its framework's files, and what it tells its agent about them."""
+"""One rank of a script that resumes from its framework's files, and its reports to its agent about those files."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ UNSHARED = "the snapshot of this stop does not reach storage, because the nodes 
 class Member:
     """One rank in one generation.
 
-    start: the step that the master takes for the group's first
+    start: the step that the master takes for the group's first step
     whole: the newest snapshot that all ranks are known to have
     """
 
@@ -40,7 +40,7 @@ class Member:
 
     @staticmethod
     def of_this_process() -> Member:
-        """For a script that is restarted as a whole."""
+        """The member of a script that is restarted as a whole."""
         agent = script.connected()
         if script.session:
             return Member(agent.worker.agent, agent.worker.form, agent.worker.retire)
@@ -49,26 +49,26 @@ class Member:
         return Member(agent, {"generation": agent.generation, **{field: int(os.environ[name]) for field, name in place.items()}})
 
     def announce(self, number: int, world_sizes: Sequence[int], reason: str, durable: bool = True) -> None:
-        """The snapshots of this group follow the one of this number."""
+        """The snapshots of this group follow the snapshot with this number."""
         self.client.announce(self.generation, number, world_sizes, reason, durable)
 
     def say(self, line: str) -> None:
-        """Once on this host, whatever its numbers: a disk that is full stays so for a while."""
+        """Shows the line once on this host, whatever the numbers in it: a disk that is full stays so for a while."""
         if Notes(Path(self.welcome["controlPage"]).parent).is_news(re.sub("[0-9]+", "", line)):
             self._link.send("tuned", text=line)
 
     def interval(self) -> int:
-        """Steps between two snapshots. Until the master has sent one, it is the one with which the master begins."""
+        """Steps between two snapshots. Until the master has sent an interval, this is the master's initial interval."""
         configured = int(self._agent.checks["memory-every"])
         return int(self._agent.save_every) or (configured if configured > 0 else FIRST_STEPS)
 
     def leave_for_size(self, number: int, world_sizes: Sequence[int], reason: str) -> NoReturn:
-        """All ranks: this group cannot use the saved files, so the run waits for one that can."""
+        """Called by all ranks. This group cannot use the saved files, so the run waits for a group that can."""
         self.announce(number, world_sizes, reason)
         self.choice.exit(reason)
 
     def stores_last(self) -> bool:
-        """All ranks: whether they have to `persist` the snapshot of a stop. The master does that for managed ranks. Shards in
+        """Called by all ranks. Whether they have to `persist` the snapshot of a stop; the master does that for managed ranks. Shards in
         separate folders would never become a checkpoint, and never be deleted."""
         if self._is_managed or not int(self._agent.checks["persist-ns"]):
             return False
@@ -80,7 +80,7 @@ class Member:
     def persist(self, number: int, total_size: int) -> None:
         """Waits for the storage.
 
-        total_size: of all ranks' files"""
+        total_size: the bytes of all ranks' files"""
         problem = self.client.persist(self.generation, number, optional=True, last=True, stateBytes=total_size).result()["problem"]
         if problem:
             stays = "so it stays on these hosts, and the run resumes from it only there; earlier checkpoints stay"
@@ -89,7 +89,7 @@ class Member:
     def failed(self, number: int, problem: str, durable: bool) -> None:
         """A snapshot that was due does not come.
 
-        durable: the master may be waiting for it"""
+        durable: the master may be waiting for the snapshot"""
         if durable:
             self.client.failed(self.generation, number, problem)
         self.say(f"cannot take a snapshot of step {number}, so a restart would lose more steps; training continues: {problem}")

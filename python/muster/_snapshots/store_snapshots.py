@@ -1,4 +1,4 @@
-"""The files of one rank in its agent's snapshots: a tensor of bytes for each file, and one with a note about the save."""
+"""The files of one rank in its agent's snapshots: a tensor of bytes for each file, and a tensor with a note about the save."""
 
 from __future__ import annotations
 
@@ -40,8 +40,8 @@ class Written(NamedTuple):
     """A snapshot that the agent has yet to complete.
 
     files: views of the buffer
-    is_under_way: the GPU has yet to fill them
-    setup_ns: spent on a new buffer, which says nothing about the next snapshot
+    is_under_way: the GPU has yet to fill the views
+    setup_ns: the time spent on a new buffer, which says nothing about the next snapshot
     """
 
     files: dict[str, torch.Tensor]
@@ -60,7 +60,7 @@ class Snapshots:
         self._finishing: threading.Thread | None = None
 
     def read(self, point: Point, notes_of: Sequence[int], files_of: Sequence[int]) -> tuple[list[Any], dict[str, torch.Tensor]]:
-        """The notes and files of those of these ranks that this node can read. Of two files with one path, the lower rank's."""
+        """The notes and files of these ranks, as far as this node can read them. If two files have one path, the lower rank's wins."""
         prefixes = [*map(_note_of, notes_of), *(f"{FILE}{rank}/" for rank in files_of)]
         try:
             found = self._client.recall(self._generation, point, prefixes=prefixes)
@@ -92,18 +92,18 @@ class Snapshots:
         gpu: torch.device | None = None,
         doubt: torch.Tensor | None = None,
     ) -> Written | None:
-        """None: all buffers are being read.
+        """Returns None if all buffers are being read.
 
         keeps: the newest snapshot that all ranks have, which is not overwritten
-        savers: the bytes of this node's ranks, as a multiple of this one's
-        waits: for a buffer
-        gpu: may copy during the next step, until `before_update`
+        savers: the bytes of this node's ranks, as a multiple of this rank's
+        waits: wait for a free buffer
+        gpu: the GPU that may copy during the next step, until `before_update`
         doubt: a boolean on that GPU, which is true if the files are incomplete"""
         names = {path: f"{FILE}{self._rank}/{path}" for path in files}
         contents = {names[path]: pieces for path, pieces in files.items()}
         contents[_note_of(self._rank)] = [torch.frombuffer(bytearray(json.dumps(note).encode()), dtype=torch.uint8)]
         sizes = {name: sum(piece.numel() for piece in pieces) for name, pieces in contents.items()}
-        # As a `Part`, since the agent takes any other tensor for one that all ranks have.
+        # As a `Part`, since the agent takes any other tensor for replicated.
         shapes = {name: Part(torch.empty(size, dtype=torch.uint8, device="meta"), [size], [0]) for name, size in sizes.items()}
         gpus = {piece.device for pieces in files.values() for piece in pieces if piece.is_cuda}
         point: dict[str, Any] = {"generation": self._generation, "step": number, "shard": self._rank, "shards": self._world_size}
@@ -150,11 +150,11 @@ class Snapshots:
     def before_update(self) -> None:
         """An optimizer is about to queue its kernels."""
         self._staging.hold_update()
-        with contextlib.suppress(torch.cuda.OutOfMemoryError):  # its pieces then count as changing
+        with contextlib.suppress(torch.cuda.OutOfMemoryError):  # the watched pieces then count as changing
             self._steadiness.compare()
 
     def stalled_ns(self) -> int:
-        """What the last copy has cost on the GPU, which the host has not seen."""
+        """The time that the last copy has cost on the GPU, which the host has not seen."""
         return self._staging.stalled_ns()
 
     def release(self) -> None:
@@ -162,7 +162,7 @@ class Snapshots:
         self._steadiness.forget()
 
     def _register(self, buffer: Buffer) -> int:
-        """Returns the nanoseconds that it took."""
+        """Returns the nanoseconds that the registration took."""
         started_ns = time.monotonic_ns()
         try:
             if self._can_register:
@@ -199,7 +199,7 @@ class Snapshots:
 
 
 def _on_gpu(files: dict[str, list[torch.Tensor]], gpu: torch.device | None) -> dict[Hashable, torch.Tensor]:
-    """By their place in a file, which stays the same from one snapshot to the next."""
+    """The pieces on this GPU, by their place in a file, which stays the same from one snapshot to the next."""
     return {(path, number, len(piece)): piece for path, own in files.items() for number, piece in enumerate(own) if piece.device == gpu}
 
 

@@ -18,7 +18,7 @@ class Writer:
     """Writes the snapshots of one process. All ranks call `share` and `write_stripe` after a commit, and the ranks that save
     call `write` in between.
 
-    copied: the state may change
+    copied: set while the state may change
     """
 
     def __init__(self, buffers: Buffers) -> None:
@@ -86,11 +86,11 @@ class Writer:
             else:
                 buffer.write_only(found, found)
                 stripes.written(stripe)
-        except Exception as problem:  # noqa: BLE001 - the rank that saves waits for this one
+        except Exception as problem:  # noqa: BLE001 - the rank that saves waits for this rank
             resign(problem)
 
     def await_stripes(self) -> list[str]:
-        """Until no other rank writes into this one's buffer. Returns the names of the tensors that they have left out."""
+        """Waits until no other rank writes into this rank's buffer. Returns the names of the tensors that those ranks have left out."""
         return self._stripes.await_writers() if self._stripes else []
 
     def in_background(self, on_whole: Callable[[], None], on_failure: Callable[[Exception | None], None]) -> None:
@@ -125,7 +125,7 @@ class Writer:
         self._stripes = self._replicated = self._group_error = None
 
     def registered(self, buffer: Buffer) -> Buffer:
-        """With CUDA, if possible."""
+        """Returns the buffer, registered with CUDA if possible."""
         try:
             if self._staging:
                 buffer.register()

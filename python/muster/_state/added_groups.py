@@ -40,7 +40,7 @@ class AddedGroups:
         return {name: {at: [names.get(id(each), "") for each in group["params"]] for at, group in of} for name, of in added.items()}
 
     def follow(self, layout: Mapping[str, Mapping[int, list[str]]]) -> None:
-        """Gives the optimizers the groups of a saved state. Loading it sets their hyperparameters, or reports what does not fit."""
+        """Gives the optimizers the groups of a saved state. Loading the state sets their hyperparameters, or reports a mismatch."""
         parameters = self._parameters() if layout else {}
         for name, optimizer in self._optimizers.items():
             added = layout.get(name, {})
@@ -60,13 +60,13 @@ def truncate(optimizer: torch.optim.Optimizer, count: int) -> None:
 
 @contextlib.contextmanager
 def repeated() -> Iterator[None]:
-    """Around hooks that a recovery calls again: they may add a group that the restored optimizer has already."""
+    """Encloses hooks that a recovery calls again: they may add a group that the restored optimizer has already."""
 
     def add(plain: Callable[..., None], optimizer: Any, param_group: dict[str, Any]) -> None:
         given = param_group["params"]
         given = [given] if torch.is_tensor(given) else list(given)
-        known = {id(parameter) for group in optimizer.param_groups for parameter in group["params"]}
-        if not given or not all(id(each[1] if type(each) is tuple else each) in known for each in given):
+        present = {id(parameter) for group in optimizer.param_groups for parameter in group["params"]}
+        if not given or not all(id(each[1] if type(each) is tuple else each) in present for each in given):
             param_group["params"] = given
             plain(optimizer, param_group)
 

@@ -36,8 +36,8 @@ def admit(model: torch.nn.Module, names: Collection[str], is_trained: Callable[[
     if any(is_trained(parameters[name]) for name in names if name in parameters):
         return False
     added, kept = set(names), {*parameters, *dict(model.named_buffers())} - set(names)
-    known = {id(parameters[name]) for name in kept if name in parameters}
-    _added.update({id(parameters[name]): parameters[name] for name in added if name in parameters and id(parameters[name]) not in known})
+    saved = {id(parameters[name]) for name in kept if name in parameters}
+    _added.update({id(parameters[name]): parameters[name] for name in added if name in parameters and id(parameters[name]) not in saved})
     layers = _holders(added) - _holders(kept)
     _added.update({id(layer): layer for path, layer in model.named_modules() if layers & _holders([f"{path}."])})
     return True
@@ -53,9 +53,9 @@ def _holders(names: Iterable[str]) -> set[str]:
 
 
 def former(items: Sequence[_T], count: int) -> Sequence[_T]:
-    """Returns the parameters or layers to which a saved list of this length refers; none if they cannot be told."""
-    known = items if len(items) == count else [each for each in items if id(each) not in _added]
-    return known if len(known) == count else ()
+    """Returns the parameters or layers to which a saved list of this length refers; empty if they cannot be identified."""
+    earlier = items if len(items) == count else [each for each in items if id(each) not in _added]
+    return earlier if len(earlier) == count else ()
 
 
 def load_modes(layers: Sequence[torch.nn.Module], saved: Sequence[Any]) -> None:
@@ -77,7 +77,7 @@ def decide_trainable(flags: Iterable[tuple[Any, bool]]) -> None:
 
 
 def widened(optimizer: Any, saved: Any) -> Any:
-    """Returns an optimizer's saved state with a place for each added parameter, as `model.parameters()` has given it those too."""
+    """Returns an optimizer's saved state with a place for each added parameter, as `model.parameters()` includes the added ones."""
     groups = saved.get("param_groups", ()) if _added and isinstance(saved, Mapping) and "state" in saved else ()
     pairs = list(zip(optimizer.param_groups, groups))
     sizes = [(len(own["params"]), len(group["params"])) for own, group in pairs]
@@ -100,7 +100,7 @@ def tolerate(patches: Patches, say: Callable[[str], None]) -> None:
         if not strict or not (result.missing_keys or result.unexpected_keys):
             return result
         if result.unexpected_keys or not admit(model, result.missing_keys):
-            return plain(model, state_dict, True, **named)  # which names the tensors
+            return plain(model, state_dict, True, **named)  # the strict load's error names the tensors
         say(fresh(result.missing_keys))
         return result._replace(missing_keys=[])
 
@@ -115,9 +115,9 @@ def _load_into_engine(plain: Callable[..., Any], engine: Any, checkpoint: Any, *
     that state, and would name no tensor that does not fit."""
     saved = {name: tuple(shape) for group in checkpoint.get("param_shapes") or () for name, shape in group.items()}
     own = {name: tuple(each.ds_shape) for name, each in engine.module.named_parameters() if hasattr(each, "ds_shape")}
-    other = [name for name in own.keys() & saved.keys() if own[name] != saved[name]]
-    if other:
-        raise RuntimeError(f"Error in loading state_dict: these parameters have another shape now: {in_words(other)}")
+    reshaped = [name for name in own.keys() & saved.keys() if own[name] != saved[name]]
+    if reshaped:
+        raise RuntimeError(f"Error in loading state_dict: these parameters have another shape now: {in_words(reshaped)}")
     fragments = checkpoint.get("frozen_param_fragments")
     for name, each in engine.module.named_parameters() if fragments is not None else ():
         if name not in checkpoint["module"] and not each.requires_grad:

@@ -1,6 +1,6 @@
-"""Digests of datasets and arguments, by which processes compare what their preludes have made.
+"""Digests of datasets and arguments, by which processes compare the results of their preludes.
 
-They are taken from the structure of an object and from samples of its content. No code of the script runs: a `__getitem__`
+A digest is taken from the structure of an object and from samples of its content. No code of the script runs: a `__getitem__`
 could draw random numbers or read from a slow storage.
 """
 
@@ -28,10 +28,10 @@ TEXT_MAX = 4096
 PLAIN = (type(None), bool, int, float, complex, enum.Enum, os.PathLike, range, torch.dtype)
 NAMED = (type, types.FunctionType, types.BuiltinFunctionType, types.MethodType, types.ModuleType)
 
-# An upgrade of one of these may change the digests of the same script's arguments and data.
+# An upgrade of one of these libraries may change the digests of the same script's arguments and data.
 LIBRARIES = ("accelerate", "datasets", "lightning", "numpy", "pandas", "pytorch_lightning", "torch", "transformers", "trl")
 
-# Their objects hold caches, handles and counters, and no data.
+# The objects of these packages hold caches, handles and counters, and no data.
 OPAQUE = ("transformers", "tokenizers", "accelerate", "logging", "threading", "multiprocessing", "queue", "tempfile", "fsspec", "tqdm")
 
 # Attributes that differ between processes with equal data.
@@ -96,7 +96,7 @@ def _is(value: Any, module: str, name: str) -> bool:
 
 
 def _positions(size: int) -> list[int]:
-    """Evenly spread, with the first and the last."""
+    """Evenly spread indices, including the first and the last."""
     return list(range(size)) if size <= SAMPLES else [at * (size - 1) // (SAMPLES - 1) for at in range(SAMPLES)]
 
 
@@ -105,15 +105,15 @@ def _elements(tensor: torch.Tensor) -> Any:
         return None
     if tensor.numel() <= SAMPLES:
         return tensor.tolist()
-    rest, indices = torch.tensor(_positions(tensor.numel())), []
+    flat, indices = torch.tensor(_positions(tensor.numel())), []
     for size in reversed(tensor.shape):  # flattening would copy a tensor that is not contiguous
-        indices.append(rest % size)
-        rest = torch.div(rest, size, rounding_mode="floor")
+        indices.append(flat % size)
+        flat = torch.div(flat, size, rounding_mode="floor")
     return tensor.detach()[tuple(reversed(indices))].tolist()
 
 
 def _rows(dataset: Any) -> Iterator[Any]:
-    """From the Arrow table, so that no transform runs and no image is decoded."""
+    """Reads the rows from the Arrow table, so that no transform runs and no image is decoded."""
     indices = getattr(dataset, "_indices", None)
     for at in _positions(len(dataset))[:: SAMPLES // 16]:
         row = at if indices is None else indices.fast_slice(at, 1).column(0)[0].as_py()

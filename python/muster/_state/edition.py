@@ -1,4 +1,4 @@
-"""Which version of the job this process runs. A saved state names its own, so a load knows whether the user has edited the job since."""
+"""The version of the job that this process runs. A saved state names its version, so a load knows whether the job was edited since."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import os
 
 VARIABLE = "MUSTER_REVISION"  # as in the Java class Revision
 
-number = 0  # set by `_identity`; another one after each edit of the code, the arguments or the configuration. 0: unknown
+number = 0  # set by `_identity`; changes with each edit of the code, the arguments or the configuration. 0: unknown
 
 
 def revision() -> int:

@@ -1,7 +1,7 @@
 """Lets layers take the extra states that Muster has saved.
 
 Transformer Engine refuses the pickled state of FP8's delayed scaling unless a variable is set. Muster unpickles its own states anyway,
-so the variable allows nothing new there. It is set only around those loads, and the script's own checkpoints keep their protection.
+so the variable allows nothing new there. The variable is set only around those loads, so the script's own checkpoints stay protected.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The one rule for an edited hyperparameter: what the script now constructs differently than the process that saved the state wins.
+"""The one rule for an edited hyperparameter: a value wins if the script now constructs it differently than when the state was saved.
 
 Loading an optimizer or a scheduler puts back its learning rate and all other settings. So each saved state also says how
 its script constructed them. A difference is set again after loading; everything else stays as training has left it. Without an
@@ -25,7 +25,7 @@ from .perrank import PerRank
 
 KEY = "muster.hyperparameters"  # in a saved state
 
-# A script that has loaded its own checkpoint constructs these with other values too.
+# A script that has loaded its own checkpoint constructs these attributes with other values too.
 COUNTERS = {"last_epoch", "_step_count", "_last_lr", "best", "num_bad_epochs", "cooldown_counter", "T_cur", "T_i", "num_steps", "last_batch_iteration"}
 NO_SETTINGS = {"params", "param_names", *COUNTERS}
 SCHEDULER_SIGNS = {"last_epoch", "base_lrs", "_schedulers", "lr_decay_steps", "last_batch_iteration"}  # the last two: Megatron, DeepSpeed
@@ -34,7 +34,7 @@ LIBRARIES = ("muster.", "torch.", "accelerate.", "transformers.", "lightning", "
 CLOCK_SECONDS = 3600
 ITEMS_MAX = 1000  # a longer list would slow each snapshot down
 
-# Their `get_lr` depends only on their settings and the step.
+# The `get_lr` of these schedulers depends only on their settings and the step.
 FORMULAS = (lr_scheduler.LambdaLR, lr_scheduler.OneCycleLR, lr_scheduler.CyclicLR, lr_scheduler.CosineAnnealingWarmRestarts)
 
 Settings = Dict[str, Any]  # of one parameter group or scheduler
@@ -44,7 +44,7 @@ _origins: dict[str, int | None] = {}  # the world size of that time; None if the
 
 
 class Hyperparameters:
-    """Made before a saved state is loaded into the objects.
+    """Created before a saved state is loaded into the objects.
 
     is_first: the objects are as the script has constructed them, whatever objects of these names this process has had before
 
@@ -57,8 +57,8 @@ class Hyperparameters:
         self._optimizers = {name: each for name, each in self._optimizers.items() if name == _first_name(self._optimizers, each)}
         self._schedulers = {label: found for name, each in objects.items() for label, found in _schedulers(name, each)}
         self._models = {name: each for name, each in objects.items() if isinstance(each, torch.nn.Module)}
-        known = {*self._models, *self._schedulers}
-        self._others = {name: each for name, each in objects.items() if name not in known and _is_scripts_state(each)}
+        recognized = {*self._models, *self._schedulers}
+        self._others = {name: each for name, each in objects.items() if name not in recognized and _is_scripts_state(each)}
         first, origins = ({}, {}) if is_first else (_first, _origins)
         now = {**{label: _settings(holder) for label, holder in self._holders().items()}, **self._flags(), **self._numbers()}
         self._built = {label: first.setdefault(label, each) for label, each in now.items()}
@@ -78,7 +78,7 @@ class Hyperparameters:
         return {f"{name}.": {key: each for key, each in vars(own).items() if type(each) is float} for name, own in self._others.items()}
 
     def override(self, saved: str | None, is_new_start: bool = False, is_edited: bool = False) -> list[str]:
-        """After loading. Returns a line for each value that the script constructs differently, whether it takes effect or not.
+        """Called after loading. Returns a line for each value that the script constructs differently, whether it takes effect or not.
 
         saved: the attribute of that name in the process that has saved the state
         is_new_start: the state is from before the user has started the run again
@@ -175,14 +175,14 @@ def _stored(saved: str | None) -> tuple[int, dict[str, Settings], int | None, in
 
 
 def _inner(optimizer: Any) -> Any:
-    """Without the wrappers of Accelerate, Fabric, Lightning, DeepSpeed or Megatron."""
+    """The optimizer without the wrappers of Accelerate, Fabric, Lightning, DeepSpeed or Megatron."""
     own = getattr(optimizer, "__dict__", {})
     inner = getattr(optimizer, "optimizer", None) if isinstance(optimizer, Optimizer) else own.get("optimizer")
     return _inner(inner) if inner is not optimizer and _is_optimizer(inner) else optimizer
 
 
 def _inners(optimizer: Any) -> list[Any]:
-    """Megatron chains an optimizer for the experts to that of the other layers."""
+    """Megatron chains an optimizer for the experts to the optimizer of the other layers."""
     return [_inner(each) for each in getattr(optimizer, "__dict__", {}).get("chained_optimizers", [optimizer])]
 
 
@@ -200,7 +200,7 @@ def _is_scripts_state(value: Any) -> bool:
 
 
 def is_clock(value: float) -> bool:
-    """Such a number differs in each process."""
+    """Whether the number looks like a recent reading of a clock, which differs in each process."""
     return abs(value - time.time()) < CLOCK_SECONDS or max(10.0, time.monotonic() - CLOCK_SECONDS) < value <= time.monotonic()
 
 
@@ -209,7 +209,7 @@ def _groups(name: str, optimizer: Optimizer) -> list[tuple[str, dict[str, Any]]]
 
 
 def _schedulers(name: str, value: Any) -> Iterator[tuple[str, Any]]:
-    """With those within a SequentialLR, and without Accelerate's wrapper."""
+    """Yields the scheduler, with the schedulers within a SequentialLR, and without Accelerate's wrapper."""
     own = getattr(value, "__dict__", {})
     if "scheduler" in own and "optimizers" in own:
         yield from _schedulers(name, own["scheduler"])
@@ -220,14 +220,14 @@ def _schedulers(name: str, value: Any) -> Iterator[tuple[str, Any]]:
 
 
 def _settings(holder: dict[str, Any]) -> Settings:
-    found = {}
+    settings = {}
     for key, value in holder.items():
         if isinstance(key, str) and key not in NO_SETTINGS:
             try:
-                found[key] = _plain(value)
+                settings[key] = _plain(value)
             except (TypeError, RuntimeError):  # also a cycle, or a tensor without data
                 continue
-    return found
+    return settings
 
 
 def _plain(value: Any) -> Any:
@@ -251,7 +251,7 @@ def _differs(former: Settings, own: Settings, key: str) -> bool:
 
 
 def _assign(holder: dict[str, Any], key: str, value: Any) -> None:
-    """A tensor stays one, for a compiled or captured update."""
+    """A tensor stays a tensor, for a compiled or captured update."""
     if torch.is_tensor(holder.get(key)) and isinstance(value, numbers.Real):
         holder[key] = torch.full_like(holder[key], value)
     else:
@@ -276,7 +276,7 @@ def _override_group(group: dict[str, Any], own: Settings, former: Settings, chan
 
 
 def _recompute(scheduler: Any, changed: bool) -> None:
-    """The next update takes its rate from the new schedule, where that has a formula. The function of a LambdaLR may have
+    """The next update takes its rate from the new schedule, where the schedule has a formula. The function of a LambdaLR may have
     changed without any setting."""
     if changed and ("lr_decay_steps" in vars(scheduler) or "last_batch_iteration" in vars(scheduler)):
         scheduler.step(vars(scheduler).get("last_batch_iteration", 0))  # Megatron's takes an increment, and DeepSpeed's a step
@@ -296,7 +296,7 @@ def _recompute(scheduler: Any, changed: bool) -> None:
 
 
 def _follow_rates(scheduler: Any, loaded: list[Any]) -> None:
-    """For `get_last_lr`, which loggers call."""
+    """Updates the result of `get_last_lr`, which loggers call."""
     rates = [group.get("lr") for group in scheduler.optimizer.param_groups]
     if loaded and hasattr(scheduler, "_last_lr") and list(map(_plain, rates)) != loaded:
         scheduler._last_lr = copy.deepcopy(rates)

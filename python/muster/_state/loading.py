@@ -1,4 +1,4 @@
-"""Objects take a state."""
+"""Loads a saved state into the script's objects."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .._tensors.parts import DTensor, stored
 from . import extra_states
 from .sharded_optimizer import BY_ELEMENT
 
-# What a module may do of its own while it is loaded or asked for its state.
+# The methods and hooks by which a module may customize how it is loaded or asked for its state.
 _METHODS = ("state_dict", "_save_to_state_dict", "get_extra_state", "set_extra_state")
 _HOOKS = (
     "_state_dict_hooks",
@@ -39,12 +39,12 @@ def give(own: Any, state: Any) -> None:
 
 @extra_states.trusted()
 def load(own: Any, state: Any) -> None:
-    """As `own.load_state_dict(state)`. That of a module looks at each name once for each module within,
-    3 s of 3,000 layers; where it would do nothing but copy, the copy is made here."""
+    """As `own.load_state_dict(state)`. A module's method looks at each name once for each submodule, which
+    takes 3 s for 3,000 layers. Where the method would only copy, the copy is made here."""
     if isinstance(own, Module) and _is_plain(own):
         mine = own.state_dict()
         if _alike(mine, state):
-            if any(tensor.is_sparse for tensor in mine.values()):  # a copy into a detached one would not reach the module's
+            if any(tensor.is_sparse for tensor in mine.values()):  # a copy into a detached sparse tensor would not reach the module
                 mine = own.state_dict(keep_vars=True)
             with torch.no_grad():
                 for name, tensor in mine.items():
@@ -85,13 +85,13 @@ def _align_fused(optimizer: Optimizer) -> None:
 
 @torch.no_grad()
 def write(tensor: torch.Tensor, value: torch.Tensor) -> None:
-    """As `tensor.copy_(value)`; nothing if the value is there already."""
+    """As `tensor.copy_(value)`; does nothing if the value is there already."""
     if not is_same(tensor, value):
         overwrite(tensor, value)
 
 
 def loads_in_place(own: Any) -> bool:
-    """Whether writing into the tensors of its `state_dict`, and loading these, is the same as loading other tensors."""
+    """Whether writing into the tensors of its `state_dict`, and loading those tensors, is the same as loading other tensors."""
     if isinstance(own, Module):
         return _is_plain(own)
     return LOADING_IN_PLACE.works and type(own) in BY_ELEMENT and not any(getattr(own, hooks, None) for hooks in _OPTIMIZER_HOOKS)
@@ -111,8 +111,8 @@ def adopt_from(own: Any, former: Any) -> None:
 
 
 class _Given(dict):
-    """Before PyTorch 2 optimizers copy what they are given, tensor by tensor: half a second of 3,000
-    layers."""
+    """Before PyTorch 2 optimizers copy the state that they are given, tensor by tensor, which takes half a
+    second for 3,000 layers."""
 
     def __deepcopy__(self, _: Any) -> dict[str, Any]:
         return dict(self)
@@ -121,7 +121,7 @@ class _Given(dict):
 def _is_plain(module: Module) -> bool:
     if not LOADING_IN_PLACE.works:
         return False
-    loaders = (Module._load_from_state_dict, BatchNorm1d._load_from_state_dict)  # the latter only adds what old states lack
+    loaders = (Module._load_from_state_dict, BatchNorm1d._load_from_state_dict)  # the latter only adds the keys that old states lack
     return type(module).load_state_dict is Module.load_state_dict and all(
         type(part)._load_from_state_dict in loaders
         and all(getattr(type(part), name) is getattr(Module, name) for name in _METHODS)
@@ -132,17 +132,17 @@ def _is_plain(module: Module) -> bool:
 
 
 def _gathers(hook: Any) -> bool:
-    """Whether the hook belongs to `fully_shard`. It reshards the parameters, which is already done when `state_dict` returns."""
+    """Whether the hook belongs to `fully_shard`. That hook reshards the parameters, which is already done when `state_dict` returns."""
     return getattr(hook, "__module__", "").startswith("torch.distributed.fsdp._fully_shard")
 
 
 def _own(tensor: Any) -> Any:
-    """What this rank has of it. PyTorch would look for a way to copy parts, for each shape anew."""
+    """This rank's shard of the tensor. A copy between DTensors would have PyTorch search for a strategy for each shape."""
     return tensor.to_local() if isinstance(tensor, DTensor) else tensor
 
 
 def _alike(mine: dict[str, Any], state: Any) -> bool:
-    """Whether each is a tensor of the same shape, or the same part of one."""
+    """Whether each entry of `state` is a tensor of the same shape as in `mine`, or the same shard of such a tensor."""
     return (
         isinstance(state, dict)
         and mine.keys() == state.keys()

@@ -1,4 +1,4 @@
-"""What the processes of one host tell each other through their shared folder."""
+"""The notes that the processes of one host leave for each other in their shared folder."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class Notes:
         return self._read("unfollowed") is None
 
     def note(self, subject: str, content: bytes = b"") -> None:
-        """For the later processes of this host, until the script is reloaded."""
+        """Leaves a note for the later processes of this host, until the script is reloaded."""
         self._write(_name_of(subject), content)
 
     def noted(self, subject: str) -> bytes | None:
@@ -56,7 +56,7 @@ class Notes:
     def is_first_state(self, gather: Callable[[Any], list[Any]], mark: str | None) -> bool:
         """Called by all ranks. Returns whether they load a state like the one with which this start began, also after a failure.
 
-        mark: of the state, on at least one rank"""
+        mark: identifies the state, on at least one rank"""
         offers = gather((mark and hashlib.sha256(mark.encode()).digest(), self.noted(FIRST_STATE)))
         own = next((each for each, _ in offers if each), b"")
         first = next((each for _, each in offers if each is not None), own)

@@ -33,7 +33,7 @@ class PerRank:
         For example, `run.restore(model=model, buffer=muster.PerRank(replay_buffer))`.
 
         With `early`, on several hosts each rank sends its state to one rank of another host before each update. If both are
-        lost, its successor takes what `resize` makes of the other ranks' states.
+        lost, the rank's successor takes the result of `resize` on the other ranks' states.
     """
 
     def __init__(self, value: Any, resize: Callable[[list[Any]], Any] | None = None, early: bool = False) -> None:
@@ -51,10 +51,10 @@ class Kind(enum.Enum):
     """How the state of each rank is treated where it cannot be restored exactly."""
 
     DEFAULTS = enum.auto()  # the default generators: training continues without them
-    GENERATOR = enum.auto()  # survives another world size; new ranks get one that is equal on all ranks
+    GENERATOR = enum.auto()  # survives another world size; new ranks get a generator that is equal on all ranks
     LOOSE = enum.auto()  # metrics: survive another world size
-    SOURCE = enum.auto()  # samplers and datasets: survive it only if all ranks agree
-    BOUND = enum.auto()  # survives it only through `resize`
+    SOURCE = enum.auto()  # samplers and datasets: survive another world size only if all ranks agree
+    BOUND = enum.auto()  # survives another world size only through `resize`
     LATER = enum.auto()  # registered after `run.restore`: a rank may have none
     GUESSED = enum.auto()  # of an unknown class: also part of the shared state
 
@@ -73,7 +73,7 @@ class Sorted(NamedTuple):
     """The arguments of `run.restore`.
 
     trained: the models and optimizers as they were given
-    cached: those whose `state_dict` runs a collective
+    cached: the objects whose `state_dict` runs a collective
     notes: lines for the user
     """
 
@@ -88,41 +88,41 @@ class Sorted(NamedTuple):
 def sort(objects: dict[str, Any], sharded: bool, follow: Callable[[Any], Any] = lambda _: None) -> Sorted:
     """Called by all ranks.
 
-    follow: returns what keeps the position of a data loader, or None for any other object"""
+    follow: returns the object that keeps the position of a data loader, or None for any other object"""
     early = {name for name, value in objects.items() if isinstance(value, Early)}
     objects = {name: value.value if name in early else value for name, value in objects.items()}
-    found = Sorted({}, {}, [name for name, value in objects.items() if value is None], [], [], [])
+    result = Sorted({}, {}, [name for name, value in objects.items() if value is None], [], [], [])
     models = [value for value in objects.values() if isinstance(value, torch.nn.Module) and not _is_metric(value)]
     for name, given in objects.items():
         if given is None:
             continue
         if isinstance(given, PlainState):
-            found.shared[name] = PlainCopy(name, given)
+            result.shared[name] = PlainCopy(name, given)
             continue
         value = given.value if isinstance(given, PerRank) else given
         if isinstance(value, (torch.nn.Module, torch.optim.Optimizer)) and not _is_metric(value):
-            found.trained.append(value)
+            result.trained.append(value)
         position = follow(given)
-        adapted, state = (position, None) if position else _adapted(name, value, sharded, found)
+        adapted, state = (position, None) if position else _adapted(name, value, sharded, result)
         own = Own(adapted, Kind.BOUND, given.resize, given.early) if isinstance(given, PerRank) else _recognized(value, adapted, sharded)
         if own is None and _has_local_shards(value, state, models):
             own = Own(adapted, Kind.BOUND)
         if own is None:
-            found.shared[name] = adapted
+            result.shared[name] = adapted
             if _is_shared(value, state, models):
                 continue
             if is_large(state):
-                found.notes.append(taken_as_shared(name))
+                result.notes.append(taken_as_shared(name))
             else:
-                found.own[name] = Own(adapted, Kind.GUESSED, given=value)
+                result.own[name] = Own(adapted, Kind.GUESSED, given=value)
         else:
-            found.own[name] = own._replace(given=value)
-    found.own.update({name: own._replace(early=True) for name, own in found.own.items() if name in early and own.kind is not Kind.BOUND})
-    return found
+            result.own[name] = own._replace(given=value)
+    result.own.update({name: own._replace(early=True) for name, own in result.own.items() if name in early and own.kind is not Kind.BOUND})
+    return result
 
 
 def later(name: str, given: Any) -> Any:
-    """The object with `state_dict` for one that is registered after `run.restore`."""
+    """The object with `state_dict` for an object that is registered after `run.restore`."""
     value = given.value if isinstance(given, PerRank) else given
     if _is_metric(value):
         return _Metric(value)
@@ -131,17 +131,17 @@ def later(name: str, given: Any) -> Any:
     return rng.Generator(value) if rng.is_generator(value) else value
 
 
-def _adapted(name: str, value: Any, sharded: bool, found: Sorted) -> tuple[Any, Any]:
-    """An object whose `state_dict` is local, and its state where that was read."""
+def _adapted(name: str, value: Any, sharded: bool, result: Sorted) -> tuple[Any, Any]:
+    """An object whose `state_dict` is local, and its state if the state was read."""
     if rng.is_generator(value):
         return rng.Generator(value), None
     if _is_metric(value):
         return _Metric(value), None
     if zero.is_zero(value):
-        if not isinstance(getattr(value, "optim", None), torch.optim.Optimizer):  # it gets a functional one after its first steps
+        if not isinstance(getattr(value, "optim", None), torch.optim.Optimizer):  # ZeRO gets a functional optimizer after its first steps
             raise validation.StateError(f"`{name}` updates during backward, which cannot be undone: set overlap_with_ddp=False")
         if not sharded:
-            found.notes.append(f"each rank copies its shard of `{name}` in every step; muster.elastic(sharded=True) avoids that")
+            result.notes.append(f"each rank copies its shard of `{name}` in every step; muster.elastic(sharded=True) avoids that")
         return zero.ZeroShard(value, sharded), None
     if isinstance(value, DataLoader) and hasattr(value, "state_dict"):
         return value, None  # state_dict() would start its workers
@@ -155,9 +155,9 @@ def _adapted(name: str, value: Any, sharded: bool, found: Sorted) -> tuple[Any, 
         ) from error
     if collectives() == before:
         return value, state
-    found.notes.append(f"state_dict() of `{name}` runs a collective, so all ranks call it and copy the result in every step")
-    found.cached.append(Cached(name, value, state))
-    return found.cached[-1], state
+    result.notes.append(f"state_dict() of `{name}` runs a collective, so all ranks call it and copy the result in every step")
+    result.cached.append(Cached(name, value, state))
+    return result.cached[-1], state
 
 
 def _recognized(value: Any, adapted: Any, sharded: bool) -> Own | None:
@@ -177,7 +177,7 @@ def _recognized(value: Any, adapted: Any, sharded: bool) -> Own | None:
 
 
 def _is_shared(value: Any, state: Any, models: list[torch.nn.Module]) -> bool:
-    """Models, optimizers, schedulers, scalers, and whatever holds a copy of a model's weights."""
+    """Models, optimizers, schedulers, scalers, and any object that holds a copy of a model's weights."""
     stock = ("torch.optim", "torch.amp.", "torch.cuda.amp.")
     if isinstance(value, torch.nn.Module) or any(each.__module__.startswith(stock) for each in type(value).__mro__):
         return True
@@ -190,7 +190,7 @@ def _is_shared(value: Any, state: Any, models: list[torch.nn.Module]) -> bool:
 
 
 def _has_local_shards(value: Any, state: Any, models: list[torch.nn.Module]) -> bool:
-    """Whether it holds a plain tensor for this rank's shard of each weight, as an average of `to_local()` does."""
+    """Whether the object holds a plain tensor for this rank's shard of each weight, as an average of `to_local()` does."""
     tensors = [] if isinstance(value, (torch.nn.Module, torch.optim.Optimizer)) else [tensor for _, tensor in leaves(state)]
     shapes = {tensor.shape for tensor in tensors if not isinstance(tensor, (Part, DTensor))}
     for model in models if shapes else ():
@@ -227,7 +227,7 @@ def _probe_metrics() -> None:
 
 
 class _Metric:
-    """A metric or collection of TorchMetrics, whose `state_dict` leaves out what it has accumulated."""
+    """A metric or collection of TorchMetrics, whose `state_dict` leaves out the accumulated values."""
 
     def __init__(self, metric: Any) -> None:
         _probe_metrics()

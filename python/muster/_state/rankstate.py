@@ -35,15 +35,15 @@ STILL_STEPS = 3  # after which a dataset that has not moved is reported
 
 
 class _Offer(NamedTuple):
-    """What a rank reports at a recovery. At step 0 `node` and `built` stay empty, so that all ranks usually report the same.
+    """A rank's report at a recovery. At step 0 `node` and `built` stay empty, so that all ranks usually report the same.
 
-    own: its objects of each rank, with their kind, whether they can be resized, and whether they are final early
-    named: all other names that it has passed to `run.restore`
-    built: digests of its objects as the script has built them
-    seen: the records that it can read, with digests for values
-    generation: of the records in the snapshot that it has read
-    shared: objects of each rank that this snapshot has only once, for all ranks
-    tails: of the committed records in that snapshot, whether they are from before the step's tail
+    own: the rank's per-rank objects, with their kind, whether they can be resized, and whether they are final early
+    named: all other names that the rank has passed to `run.restore`
+    built: digests of the rank's objects as the script has built them
+    seen: the records that the rank can read, with digests for values
+    generation: the generation of the records in the snapshot that the rank has read
+    shared: per-rank objects that this snapshot has only once, for all ranks
+    tails: for the committed records in that snapshot, whether they are from before the step's tail
     """
 
     node: str
@@ -79,7 +79,7 @@ class RankState:
         self._neighbors = [run.rank]  # the ranks of this node
         self._mirror: Mirror | None = None
         self._committed: Record | None = None
-        self._before_tail: Record | None = None  # if `_committed` is from after it
+        self._before_tail: Record | None = None  # if `_committed` is from after the tail
         self._open: list[Record] = []  # taken during this step
         self._settled: list[dict[str, bool]] = []  # by position in `_open`
         self._last_backward: Record | None = None  # among `_open`
@@ -98,13 +98,13 @@ class RankState:
     def agree_on_tail(self, former: RankState | None, stage: tail.Stage | None) -> bool:
         """Called by all ranks before a state is taken from live processes: whether the tail of the step runs again.
 
-        stage: of the state that this process holds"""
+        stage: the stage of the state that this process holds"""
         seen = [record._replace(values={}, settled={}) for record in self._visible(former) if record.step == self._run.step]
         self.tail_pending = tail.is_pending(gather(tail.Report(stage, seen)))
         return self.tail_pending
 
     def restore(self, former: RankState | None, saved: list[Record], shared: dict[str, Any], dropped: list[str]) -> None:
-        """Called by all ranks, after the shared state is restored. Raises LostError or StateError on all of them.
+        """Called by all ranks, after the shared state is restored. Raises LostError or StateError on all ranks.
 
         saved, shared: from the snapshot that this rank has read"""
         run = self._run
@@ -131,7 +131,7 @@ class RankState:
             differing = [len({offer.built.get(name) for offer in offers if name in offer.own}) > 1 for name in objects]
         else:
             hosts = run.form.get("hostOf") or [0] * len(offers)
-            nodes = hosts if len(offers) == 1 or sets_agree(hosts, run.rank, node) else gather(node)  # a host may have several
+            nodes = hosts if len(offers) == 1 or sets_agree(hosts, run.rank, node) else gather(node)  # a host may have several nodes
             differing = differ([bytes(built.get(name, b"")) if name in self._own else None for name in objects])
         self._neighbors = [rank for rank, each in enumerate(nodes) if each == nodes[run.rank]]
         for (name, (kind, resizes, _)), differs in zip(objects.items(), differing):
@@ -246,13 +246,13 @@ class RankState:
                 self.large_values.newest[name] = value
             if isinstance(own.value, (rng.Defaults, rng.Generator)):
                 self._pending[name] = bytes(value)
-        known = {*values, RANDOM} if self._lacks_random else values  # initial generators must not pass for a record
-        others = [name for name, own in self._own.items() if name not in known and not isinstance(own.given, DataLoader)]
+        restored = {*values, RANDOM} if self._lacks_random else values  # initial generators must not pass for a record
+        others = [name for name, own in self._own.items() if name not in restored and not isinstance(own.given, DataLoader)]
         self._restored = _digests(self._values([name for name in self._built if self._own[name].kind is Kind.SOURCE]))
         self._files.replace(self._commit({**self._values(others), **values}, self._run.step, generation, self.tail_pending, {}))
 
     def resumes(self) -> None:
-        """The next step follows: what the script drew since `restore`, for a loader's seed say, does not count."""
+        """The next step follows: the script's draws since `restore`, as for a loader's seed, do not count."""
         if self._first is None:
             sources = [n for n, own in self._own.items() if own.kind is Kind.SOURCE or isinstance(own.given, DataLoader)]
             self._first = _digests(self._values(sources))  # first: a StatefulDataLoader draws a seed when it is asked
@@ -270,23 +270,23 @@ class RankState:
                 run.say(f"new ranks continue the random number generators that are equal on all ranks: {', '.join(shared)}")
 
     def objects(self) -> list[Any]:
-        """As the script has given them, and as they are recorded."""
+        """The per-rank objects, both as the script has given them and as they are recorded."""
         return [each for own in self._own.values() for each in (own.given, own.value)]
 
     def release_replaced(self, own: dict[str, Own]) -> None:
-        """Lets go of the large objects that the next entry has built again, before their records are loaded beside them."""
+        """Lets go of the large objects that the next entry has built again, before their records are loaded too."""
         for name in self._own.keys() & own.keys() & self.large_values.newest.keys():
             if self._own[name].given is not own[name].given:
                 del self._own[name]
 
     def release(self) -> None:
-        """After the training function was left: keeps the records, and lets go of the objects."""
+        """Called after the training function was left: keeps the records, and lets go of the objects."""
         self._own, self._noted = {}, []
 
     # ---- steps
 
     def note(self, backward: bool, on_host: Contents | None = None) -> None:
-        """Before this rank lets others complete the step: they may commit it although this rank dies.
+        """Records the state before this rank lets other ranks complete the step: they may commit it although this rank dies.
 
         on_host: the GPU tensors that have been read"""
         final = {} if backward else self._final_since_backward()
@@ -312,11 +312,11 @@ class RankState:
         return {name: value for name, value in self._last_backward.values.items() if self._early.get(name)}
 
     def withdraw_note(self) -> None:
-        """The next one takes the place of the last, on which no rank has updated."""
+        """The next note replaces the last note, after which no rank has updated."""
         del self._open[-1:]
 
     def has_noted_backward(self) -> bool:
-        """In this step."""
+        """Whether this step has a record from a backward pass."""
         return self._last_backward is not None
 
     def mirror(self) -> bool:
@@ -378,14 +378,14 @@ class RankState:
         self._all_stand = True
 
     def is_tail_done(self) -> bool:
-        """On all ranks, as far as this host can tell."""
+        """Whether the tail is done on all ranks, as far as this host can tell."""
         if self._all_stand:
             return True
         own = self._committed
         return own is not None and tail.all_done([r for r in self._files.read() if (r.step, r.generation) == (own.step, own.generation)])
 
     def undo_tail(self) -> None:
-        """For a snapshot after the training function was left."""
+        """Returns to the record from before the tail, for a snapshot after the training function was left."""
         self._committed, self._before_tail = self._before_tail or self._committed, None
 
     def _watch_sources(self, values: dict[str, Value]) -> None:
@@ -427,8 +427,8 @@ class RankState:
     # ---- snapshots
 
     def tensors(self, step: int) -> dict[str, torch.Tensor]:
-        """The records for this rank's snapshot: its own if each rank makes one, else those of its node. Raises OSError
-        if the snapshot could not be restored for lack of one."""
+        """The records for this rank's snapshot: its own record if each rank makes a snapshot, else the records of its node. Raises
+        OSError if the snapshot could not be restored for lack of a record."""
         own, run = self._committed, self._run
         if own is None or own.step != step:
             return {}
@@ -446,7 +446,7 @@ class RankState:
         return tensors
 
     def _require(self, rank: int, record: Record | None, own: Record) -> None:
-        """An uncommitted record will do only for the last snapshot of a rank, which has no later one."""
+        """An uncommitted record will do only for the last snapshot of a rank, which has no later record."""
         if record and record.committed:
             return
         if not self._run.left and self._agent.over(self._run.generation):

@@ -31,12 +31,12 @@ VIEWED_BYTES_MIN = 64 << 10  # from which the pickler passes a buffer on without
 class Record(NamedTuple):
     """The state of one rank after `step` steps.
 
-    generation: in which that step was computed; tells a history that was rolled back from the current one
+    generation: the generation that computed the step; tells a rolled-back history from the current history
     committed: False for a record taken during the step, in case the rank dies before it commits a step that the
         other ranks complete
     values: pickled, by the name of the object
-    settled: of an uncommitted record, by name: whether the object kept this value until the commit in all earlier
-        steps; absent where there was no earlier step. Of a committed record: False for the objects that failed to do so in this
+    settled: in an uncommitted record, by name: whether the object kept this value until the commit in all earlier
+        steps; absent where there was no earlier step. In a committed record: False for the objects that failed to do so in this
         step, for the first time
     tail: the step's tail has yet to run
     """
@@ -64,8 +64,8 @@ class Call:
 class _Pickler(pickle.Pickler):
     """Equal tensors give equal bytes; PyTorch's own format contains their addresses.
 
-    root: what is being pickled. The first of its tensors that has to wait for a GPU brings the others along
-    entries_max: of a list whose entries this pickler gets to see
+    root: the object that is being pickled. The first of its tensors that has to wait for a GPU brings the other tensors along
+    entries_max: the length of the longest list whose entries this pickler gets to see
     on_host: the GPU tensors that have been read
     viewed: keeps the tensors alive whose memory the output refers to; None: all are copied
     """
@@ -146,7 +146,7 @@ def dumps(state: Any) -> bytes:
 
 
 def dumps_each(states: dict[str, Any], on_host: readback.Contents, large: LargeValues) -> dict[str, Value]:
-    """As `dumps`, but the states share one wait for the GPU, and large ones are not copied to the heap.
+    """As `dumps`, but the states share one wait for the GPU, and large states are not copied to the heap.
 
     on_host: the GPU tensors that have been read"""
     pickled, root = {}, states
@@ -175,7 +175,7 @@ def _dumps(
 
 @functools.lru_cache(maxsize=256)
 def pickle_around(dtype: torch.dtype, shape: torch.Size, is_cuda: bool) -> tuple[bytes, int, bytes]:
-    """Returns the pickle of a non-empty tensor up to its elements, their size, and the rest. Joining these is faster than `dumps`."""
+    """Returns the pickle of a non-empty tensor as its prefix, the elements' size, and its suffix. Joining them is faster than `dumps`."""
     like = torch.empty(shape, dtype=dtype, device="cpu")
     size, kind = size_of(like), (*described(like)[:2], is_cuda)
     zeros, ones = (dumps(Call(_tensor, byte * size, *kind)) for byte in (b"\0", b"\1"))
@@ -184,7 +184,7 @@ def pickle_around(dtype: torch.dtype, shape: torch.Size, is_cuda: bool) -> tuple
 
 
 def split(record: Record) -> tuple[Record, dict[str, LargeValue]]:
-    """The record without its large values, and those."""
+    """The record without its large values, and the large values."""
     large = {name: value for name, value in record.values.items() if isinstance(value, LargeValue)}
     return record._replace(values={name: value for name, value in record.values.items() if name not in large}), large
 
@@ -213,15 +213,15 @@ def decode(content: bytes | memoryview) -> Record:
 
 
 def as_tensors(records: list[Record], large: LargeValues, savers: int = 1) -> dict[str, Part]:
-    """For a snapshot. Padded, because a snapshot whose size changes is allocated again."""
-    found = {}
+    """The records as tensors for a snapshot. They are padded, because a snapshot whose size changes is allocated again."""
+    tensors = {}
     for record in records:
         pieces = _pieces(record)
         size = sum(map(len, pieces))
         unit = max(1 << 14, 1 << max(0, size.bit_length() - 3))
         tensor = torch.frombuffer(large.join([*pieces, bytes(-size % unit)], savers), dtype=torch.uint8)
-        found[f"{TENSOR}{record.rank}"] = Part(tensor, tensor.shape, [0])
-    return found
+        tensors[f"{TENSOR}{record.rank}"] = Part(tensor, tensor.shape, [0])
+    return tensors
 
 
 def read_by(rank: int, world_size: int) -> range:
@@ -239,13 +239,13 @@ def _decode_into(large: LargeValues, content: memoryview) -> Record:
     """As `decode`, without a copy on the heap: the pickle gets an index in the place of each large value, which is in no frame."""
     file: Any = _ViewReader(content)
     stored: list[Value] = []
-    rest, end = bytearray(), 0
+    small, end = bytearray(), 0
     for _, argument, begin in pickletools.genops(file):
         if isinstance(argument, memoryview):
-            rest += bytes(content[end:begin]) + pickle.BININT + struct.pack("<i", len(stored))
+            small += bytes(content[end:begin]) + pickle.BININT + struct.pack("<i", len(stored))
             stored.append(large.store(argument))
             end = file.tell()
-    record = decode(bytes(rest + content[end : file.tell()]))
+    record = decode(bytes(small + content[end : file.tell()]))
     return record._replace(values={name: stored[each] if isinstance(each, int) else each for name, each in record.values.items()})
 
 

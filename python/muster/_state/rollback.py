@@ -2,8 +2,8 @@
 `forward`, clamped parameters, a learning rate.
 
 Small buffers are copied in every step. Parameters and large buffers are copied only once they have been seen to change
-before an update. Version counters show that: each step notes all of them and compares a few, and an interruption compares all.
-Writes through `.data` bypass those, so checksums are compared too: those of trained parameters in the first steps, and then as
+before an update. Version counters show that: each step notes all counters and compares a few, and an interruption compares all.
+Writes through `.data` bypass the counters, so checksums of trained parameters are compared too: in the first steps, and then as
 often as the budget allows.
 """
 
@@ -35,7 +35,7 @@ _INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
 
 
 class _Point:
-    """Copies of what is cheap to copy. Parameter groups are found by position, since loading an optimizer replaces them."""
+    """Copies of the state that is cheap to copy. Parameter groups are found by position, since loading an optimizer replaces them."""
 
     def __init__(self, layers: LayerCache, optimizers: list[torch.optim.Optimizer]) -> None:
         self._layers, self._optimizers = layers.layers, optimizers
@@ -84,7 +84,7 @@ class _Point:
 
 
 class Rollback:
-    """What models and optimizers were like when the step began."""
+    """The state of the models and optimizers when the step began."""
 
     def __init__(self, modules: list[torch.nn.Module], optimizers: list[torch.optim.Optimizer]) -> None:
         self._layers = list({layer: None for module in modules for layer in module.modules()})
@@ -150,13 +150,13 @@ class Rollback:
 
     @torch.no_grad()
     def take_after_tail(self) -> bool:
-        """The tail of a step has ended. Returns whether `undo_tail` can put back all that it has changed."""
+        """The tail of a step has ended. Returns whether `undo_tail` can put back all changes of the tail."""
         summed = range(len(self._watched)) if self._checked else self._untrained - self._constant
         if summed or self._has_sample_changed():
             self.moving |= self._changed(summed)
             versions = _versions(self._watched)
         else:
-            versions = self._versions  # so that `put_back` finds what the sample has missed
+            versions = self._versions  # so that `put_back` finds the changes that the sample has missed
         if not self._has_copies():
             self.take()
             return False
@@ -167,14 +167,14 @@ class Rollback:
         return True
 
     def undo_tail(self) -> None:
-        """After `put_back`: goes back further, to the commit."""
+        """After `put_back`: rolls back further, to the commit."""
         if self._before_tail:
             self._point, self._before_tail = self._before_tail, None
             self._point.put_back()
             self._point.drop_tensors()
 
     def put_back_tensors(self) -> None:
-        """The step ends without an update, and what its forward pass has written, such as running means, does not count either."""
+        """The step ends without an update, so the writes of its forward pass, such as running means, do not count either."""
         self._point.put_back_tensors()
 
     def put_back_settings(self) -> None:
@@ -213,7 +213,7 @@ class Rollback:
         may_undo: `update_undone` may follow"""
         if self._checked:
             self.moving |= self._changed(range(len(self._watched)))
-            # Also those that were written with the same values, which later steps could not tell from a change.
+            # Adds the tensors that were written with the same values, which later steps could not tell from a change.
             self.moving |= _positions(_versions(self._watched).counters, self._versions.counters)
         elif may_undo or self._has_sample_changed():
             self.moving |= self._changed(())
@@ -233,12 +233,12 @@ class Rollback:
         self._versions = _versions(self._watched)
 
     def _changed(self, summed: Any) -> set[int]:
-        """Among the tensors that have no copy.
+        """The positions of the changed tensors, among those that have no copy.
 
         summed: positions whose checksums are up to date"""
-        known = {i for i in summed if i < len(self._watched) and i not in self.moving and self._sums[i] is not None}
-        written = _versions(self._watched).differing(self._versions) - self.moving - known
-        return written | self._compare_sums(known) if known else written
+        with_sums = {i for i in summed if i < len(self._watched) and i not in self.moving and self._sums[i] is not None}
+        written = _versions(self._watched).differing(self._versions) - self.moving - with_sums
+        return written | self._compare_sums(with_sums) if with_sums else written
 
     @charged(CHECKS)
     def _compare_sums(self, positions: set[int]) -> set[int]:
@@ -246,7 +246,7 @@ class Rollback:
 
     @torch.no_grad()
     def put_back(self) -> bool:
-        """Whether everything is as it was when the step began; not so if a tensor without a copy has changed."""
+        """Returns whether the state is as it was when the step began, which it is not if a tensor without a copy has changed."""
         self.moving |= self._changed(range(len(self._watched)) if self._checked else self._untrained)
         clean = self._has_copies()
         if not self._forgotten:
@@ -316,7 +316,7 @@ class _Versions(NamedTuple):
 
 
 def _positions(ones: list[int], others: list[int]) -> set[int]:
-    """At which they differ."""
+    """The positions at which the lists differ."""
     return set() if ones == others else set(itertools.compress(itertools.count(), map(ne, ones, others)))
 
 
@@ -343,21 +343,21 @@ def checksum(tensor: torch.Tensor) -> torch.Tensor | None:
 
 
 def as_integers(tensor: torch.Tensor) -> torch.Tensor | None:
-    """Its bits, in the same memory unless it conjugates or negates them; None if they cannot be read."""
+    """The tensor's bits, in the same memory unless the tensor is a conjugated or negated view; None if they cannot be read."""
     integers = _INTEGERS.get(tensor.element_size()) if _is_plain(tensor) else None
-    if integers is None or (tensor.numel() and not tensor.data_ptr()):  # FSDP frees the storage of some
+    if integers is None or (tensor.numel() and not tensor.data_ptr()):  # FSDP frees the storage of some tensors
         return None
     return resolved(tensor).detach().view(integers)
 
 
 def _differing(pairs: dict[int, tuple[Any, Any]]) -> set[int]:
-    """The keys of the checksums that differ. It waits once for each device and type."""
-    known = {key: pair for key, pair in pairs.items() if pair[0] is not None and pair[1] is not None}
+    """The keys of the checksums that differ. Waits once for each device and type."""
+    complete = {key: pair for key, pair in pairs.items() if pair[0] is not None and pair[1] is not None}
     alike: dict[Any, list[int]] = {}
-    for key, (one, other) in known.items():
+    for key, (one, other) in complete.items():
         alike.setdefault((one.dtype, other.dtype, one.device, other.device), []).append(key)
-    found: set[int] = set()
+    differing_keys: set[int] = set()
     for (dtype, other_dtype, _, device), keys in alike.items():
-        ones, others = (torch.stack([known[key][side] for key in keys]) for side in (0, 1))
-        found.update(keys if dtype != other_dtype else itertools.compress(keys, (ones.to(device) != others).tolist()))
-    return found
+        ones, others = (torch.stack([complete[key][side] for key in keys]) for side in (0, 1))
+        differing_keys.update(keys if dtype != other_dtype else itertools.compress(keys, (ones.to(device) != others).tolist()))
+    return differing_keys

@@ -1,4 +1,4 @@
-"""What has to be the same on all ranks after a change of members: objects with `state_dict`, such as
+"""The state that has to be the same on all ranks after a change of members: objects with `state_dict`, such as
 models, optimizers, schedulers and scalers."""
 
 from __future__ import annotations
@@ -36,16 +36,16 @@ STRIPED_BYTES_MIN = 64 << 10  # smaller tensors all come from one rank
 
 
 class State:
-    """The objects of one entry into the training function, and which step they are of.
+    """The objects of one entry into the training function, and the step that they hold.
 
-    rank: of this process, where each holds a part of the state; None: all hold all of it
-    trained: the models and optimizers, where `objects` has stand-ins for some or lacks them
+    rank: this process's rank, if each rank holds a shard of the state; None if all ranks hold the whole state
+    trained: the models and optimizers, where `objects` has wrappers for some of them or lacks them
     apart: names that a saved state may have although `objects` has not; None: any
     say: takes a line for the user
 
-    unclaimed: what the loaded state had under the names in `apart`
-    stage: of the objects within the last committed step
-    constructed, loaded_as_constructed: `Hyperparameters.saved` of this process, and of the one whose state it has loaded
+    unclaimed: the loaded state's values under the names in `apart`
+    stage: the stage of the objects within the last committed step
+    constructed, loaded_as_constructed: `Hyperparameters.saved` of this process, and of the process whose state it has loaded
     """
 
     def __init__(
@@ -78,7 +78,7 @@ class State:
         self._initial = {name: plain.value for name, plain in self.plain.items()}  # when this process first registered them
         self._has_warned = False
         self._is_torn = False
-        self._known: set[str] = set()  # of these, those from a former entry
+        self._known: set[str] = set()  # the names in `_initial` that are from a former entry
         self.stage = Stage.DONE
         self._before_tail: tuple[dict[str, Any], dict[str, Any]] = {}, {}  # notes, and plain values
         self._lonely: set[str] = set()  # names of whole tensors that other ranks lack
@@ -106,14 +106,14 @@ class State:
 
     @contextlib.contextmanager
     def advancing(self) -> Iterator[None]:
-        """Moves the point that an interruption goes back to. If a `state_dict` of the script raises meanwhile, some objects
-        would go back to the former point and some to the new one, so this rank holds no step."""
+        """Moves the point that an interruption rolls back to. If a `state_dict` of the script raises meanwhile, some objects
+        would roll back to the former point and some to the new point, so this rank holds no step."""
         self._is_torn = True
         yield
         self._is_torn = False
 
     def begins(self, tail: bool = False) -> None:
-        """A step, or the tail of the last one: what changes without an update, such as running means, can be put back."""
+        """A step begins, or the last step's tail. Changes without an update, as of running means, can be put back from now on."""
         self._rollback.take()
         self._take_notes()
         self.stage = Stage.PENDING if tail else Stage.DONE
@@ -129,7 +129,7 @@ class State:
         self._updates.unseen.step_begins()
 
     def tail_ends(self) -> None:
-        """An interruption goes back to here from now on, and `undo_tail` further."""
+        """An interruption rolls back to here from now on, and `undo_tail` further."""
         undoable = self._rollback.take_after_tail() and not self._updates.begun
         self._take_notes()
         self.stage = Stage.UNDOABLE if undoable else Stage.DONE
@@ -173,7 +173,7 @@ class State:
         self._updates.dropped = True
 
     def ends(self) -> None:
-        """A step. One without an update may have changed parameters by hand."""
+        """A step ends. A step without an update may have changed parameters by hand."""
         if not self._updates.begun:
             self._rollback.learn()
         if not (self._updates.begun or self._has_warned) and self._updates.unseen.has_happened():
@@ -183,7 +183,7 @@ class State:
             self._rollback.put_back_tensors()
 
     def finished(self) -> None:
-        """The training function has returned: what it did after its last step stays."""
+        """The training function has returned: its changes after the last step stay."""
         if self.stage is Stage.UNDOABLE and not self._rollback.is_untouched():
             self.stage = Stage.DONE
         self._rollback.forget()
@@ -191,7 +191,7 @@ class State:
 
     def held(self, committed: int) -> int:
         """Returns the step that these objects hold after training was cut short. -1 for none: updates had begun,
-        and it is unknown whether all that belongs to the step was done; or a change cannot be undone."""
+        and it is unknown whether all work of the step was done; or a change cannot be undone."""
         has_updated = self._updates.begun or self._updates.unseen.has_happened()
         self._updates.close()
         scalers.abandon_step(self._others.values())
@@ -203,17 +203,17 @@ class State:
         return committed
 
     def is_intact(self) -> bool:
-        """Since `held`. The next entry into the training function can write to a model that was built outside it."""
+        """Whether the parameters are unchanged since `held`. The training function can write to a model that was built outside it."""
         written = [(parameter, before) for parameter, version, before in self._left_with if parameter._version != version]
         return all(before is not None and bool(before == checksum(parameter)) for parameter, before in written)
 
     def updated(self) -> bool:
-        """Within this step."""
+        """Whether an update has begun in this step."""
         return self._updates.begun
 
     def steady(self) -> list[torch.Tensor]:
         """The tensors that are not expected to change before the next update."""
-        if not RECOVERY.works:  # nothing would show that one has changed after all
+        if not RECOVERY.works:  # nothing would show that a tensor has changed after all
             return []
         inner = [optimizer.optim if zero.is_zero(optimizer) else optimizer for optimizer in self.optimizers]
         values = [value for optimizer in inner for of in optimizer.state.values() if isinstance(of, dict) for value in of.values()]
@@ -224,7 +224,7 @@ class State:
         return [layer for module in self._modules for layer in module.modules()]
 
     def lighten(self) -> None:
-        """Gradients are of no use any more."""
+        """Frees the gradients, which are of no use any more."""
         for module in self._modules:
             module.zero_grad(set_to_none=True)
         for parameter in self.trained():
@@ -235,7 +235,7 @@ class State:
         return [parameter for optimizer in self.optimizers for parameter in parameters_of(optimizer)]
 
     def emptied(self) -> State:
-        """A state without objects that knows what this one has learned about the script's steps."""
+        """A state without objects that knows what this state has learned about the script's steps."""
         empty = State({})
         empty.follows(self)
         return empty
@@ -253,7 +253,7 @@ class State:
 
     @without_collector()
     def borrow(self, former: State) -> None:
-        """Ahead of `settle`, for a state in parts: if this rank has the same part as before, the new objects take over its tensors."""
+        """Ahead of `settle`, for a sharded state: if this rank has the same shard as before, the new objects take over its tensors."""
         pairs = [(own, former.objects.get(name)) for name, own in self.objects.items() if own is not former.objects.get(name)]
         optimizers = [(own, before) for own, before in pairs if isinstance(own, torch.optim.Optimizer) and not own.state]
         if all(borrow_state(own, before) for own, before in optimizers) and fits(self.tensors(), self.of_former(former)):
@@ -264,14 +264,14 @@ class State:
                 own.state.clear()
 
     def settle(self) -> None:
-        """Before parts are read: objects tell which ones they have."""
+        """Called before shards are read: optimizers create their state, which shows the shards that they need."""
         for optimizer in self.optimizers:
             settle(optimizer)
         self._updates.begun = False
 
     @without_collector()
     def tensors(self, without: Collection[str] = ()) -> dict[str, Any]:
-        """All that this rank holds, by name.
+        """All tensors that this rank holds, by name.
 
         without: names of tensors that are left out"""
         found: dict[str, Any] = {}
@@ -294,7 +294,7 @@ class State:
 
     def compare(self) -> dict[str, Any]:
         """Finds the whole tensors that other ranks lack. Called by all ranks of a sharded state, once optimizers have their state.
-        A rank that is interrupted keeps the previous result. Returns what `tensors` returns from now on."""
+        A rank that is interrupted keeps the previous result. Returns the new result of `tensors`."""
         before, self._lonely = self._lonely, set()
         try:
             found = self.tensors()
@@ -305,13 +305,13 @@ class State:
         return found
 
     def of_former(self, former: State) -> dict[str, Any]:
-        """All that this rank held before its group ended, as a part of what ranks have now."""
+        """The tensors that this rank held before its group ended, marked as in the present state."""
         former._lonely = self._lonely
         return former.tensors()
 
     def whole(self) -> list[str] | None:
-        """Names of what is to be read whole beside this rank's parts: a rank that there was not when
-        the state was saved takes what rank 0 had. Of a state that all had, there is one."""
+        """Names of the structures that are read whole, in addition to this rank's shards. A rank that did not exist when
+        the state was saved takes rank 0's structure. A replicated state has only one structure."""
         return None if self._rank is None else [_rest_of(self._rank), _rest_of(0), REST]
 
     def optional(self) -> list[str]:
@@ -322,9 +322,9 @@ class State:
 
     def absent(self, found: dict[str, Any]) -> set[str]:
         """Returns the names of the tensors that a saved sharded state, which could not be read as this one, lacks and can do
-        without, such as those of a new object. Raises StateError if it does not fit.
+        without, such as those of a new object. Raises StateError if the saved state does not fit.
 
-        found: has what `whole` names"""
+        found: has the tensors that `whole` names"""
         rest = self._rest(found)
         added = self._admit(rest)
         self._check(rest)
@@ -347,7 +347,7 @@ class State:
 
     @without_collector()
     def load(self, found: dict[str, Any], is_given: bool = False) -> None:
-        """The inverse of `tensors`. What cannot be written in place is cloned: some objects keep the very tensors they are given.
+        """The inverse of `tensors`. A tensor that cannot be written in place is cloned: some objects keep the very tensors they are given.
 
         is_given: nothing else refers to the tensors, so none is cloned"""
         rest = self._rest(found)
@@ -397,7 +397,7 @@ class State:
 
     @without_collector()
     def spread(self, source: int, holds: bool, without: Collection[str] = ()) -> None:
-        """Called by all ranks: those that lack the state get that of `source`. After an error theirs is partly written.
+        """Called by all ranks: the ranks that lack the state get it from `source`. After an error their state is partly written.
 
         holds: whether this rank has the state already
         without: names of objects that each rank keeps"""
@@ -449,7 +449,7 @@ class State:
                 if any(key in found for key, _ in leaves(own.state_dict(), name)):
                     raise validation.mismatch(name, "another rank held it when the state was saved")
                 if isinstance(own, torch.optim.Optimizer):
-                    own.state.clear()  # what `settle` has made
+                    own.state.clear()  # the state that `settle` has made
                 self._say(validation.fresh(name))
                 continue
             saved = rest[name]
@@ -461,8 +461,8 @@ class State:
             validation.load(name, own, join(saved, found))
 
     def digest(self, common: Collection[str] | None = None) -> str:
-        """Ranks with the same parameters have the same one; of parts, all ranks that of them all. Then
-        called by all.
+        """Ranks with the same parameters have the same digest. For a sharded state all ranks call this together, and get
+        the digest of all shards.
 
         common: the names of the objects that all ranks have, unlike an average on rank 0"""
         hashed = hashlib.blake2b(digest_size=16)
@@ -482,7 +482,7 @@ class State:
 
 
 def _note_of(other: Any) -> Any:
-    """What `deep_copy` turns into its present state."""
+    """A note that `deep_copy` turns into the object's present state."""
     return scalers.DeferredState(other) if scalers.is_scaling(other) else frozen(other.state_dict())
 
 

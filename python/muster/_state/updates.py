@@ -24,12 +24,12 @@ from .zero import is_zero
 
 class Updates:
     """
-    before: called ahead of each update; what it raises prevents it. Told that the GPU can skip the update, it may return a condition
+    before: called ahead of each update, which an exception prevents. If the GPU can skip the update, it may return a condition
     undone: called when an update that had begun was undone
 
     dropped: the optimizers see no gradients in this step. Their `step` still runs, with its hooks, its closure and its collectives
     repeats: an optimizer evaluates its closure more than once, as LBFGS does, and moves the parameters in
-        between. They and the optimizers' state are then copied, so that the update can be undone
+        between. The parameters and the optimizers' state are then copied, so that the update can be undone
     """
 
     def __init__(self, optimizers: list[Any], before: Callable[[bool], Condition | None], undone: Callable[[], None]) -> None:
@@ -48,7 +48,7 @@ class Updates:
     def close(self) -> None:
         """Optimizers may outlive the entry into the training function."""
         self._before = None
-        self._undone, self._optimizers = lambda: None, []  # the wrappers of one that does must not keep a model alive
+        self._undone, self._optimizers = lambda: None, []  # the wrappers of such an optimizer must not keep a model alive
         self.unseen = UnseenUpdates([])
         while self._scales:
             self._scales.pop().put_back()
@@ -131,7 +131,7 @@ class Updates:
                 self._hidden[parameter], parameter.grad = parameter.grad, None
 
     def _show_gradients(self) -> None:
-        """The script may read them after the update."""
+        """The script may read the gradients after the update."""
         while self._hidden:
             parameter, gradient = self._hidden.popitem()
             parameter.grad = gradient
@@ -167,7 +167,7 @@ class Updates:
 
 
 def _backup(optimizers: list[Any]) -> Callable[[], None]:
-    """A function that puts parameters and optimizer state back to what they are now."""
+    """A function that puts parameters and optimizer state back to their present values."""
     parameters = [p for optimizer in optimizers for group in optimizer.param_groups for p in group["params"]]
     values = [p.detach().clone() for p in parameters]
     states = [
@@ -189,12 +189,12 @@ def _backup(optimizers: list[Any]) -> Callable[[], None]:
 def _copy(optimizer: Any, value: Any) -> Any:
     if torch.is_tensor(value):
         return value.detach().clone()
-    history = isinstance(optimizer, torch.optim.LBFGS)  # whose entries are never written
+    history = isinstance(optimizer, torch.optim.LBFGS)  # LBFGS never writes to the entries of its history
     return copy.copy(value) if history else copy.deepcopy(value)
 
 
 def settle(optimizer: Any) -> None:
-    """Creates the state that an optimizer has only after its first update: a rank that loads shards of it has to know
+    """Creates the state that an optimizer has only after its first update: a rank that loads shards of that state has to know
     its tensors. No parameter changes: the gradients are 0, and so is the learning rate."""
     optimizer = optimizer.optim if is_zero(optimizer) else optimizer
     if optimizer.state:
@@ -215,7 +215,7 @@ def settle(optimizer: Any) -> None:
         for parameter in filter(optimizer.state.__contains__, parameters_of(optimizer)):  # in the order that an update gives
             optimizer.state[parameter] = optimizer.state.pop(parameter)
     except BaseException:
-        optimizer.state.clear()  # a part of it would pass for all
+        optimizer.state.clear()  # a partial state would pass for complete
         raise
     finally:
         for group, rate in zip(optimizer.param_groups, rates):
@@ -224,7 +224,7 @@ def settle(optimizer: Any) -> None:
 
 def _kinds(optimizer: Any) -> list[list[torch.Tensor]]:
     """The trained parameters, in lists whose states differ only in their shapes. An update of each list's first and smallest
-    parameter shows the state of the others, and takes no time."""
+    parameter shows the state of the other parameters, and takes no time."""
     kinds: dict[Any, list[torch.Tensor]] = {}
     is_by_element = is_elementwise(optimizer)
     for number, group in enumerate(optimizer.param_groups):
@@ -244,8 +244,8 @@ def _blank(example: Any, parameter: torch.Tensor) -> Any:
 
 
 def borrow_state(optimizer: Any, former: Any) -> bool:
-    """Instead of `settle`: gives a new optimizer the state tensors of the former one, on the mesh of its own parameters.
-    Returns whether they are what `settle` would make; if not, the optimizer stays without a state."""
+    """Replaces `settle`: gives a new optimizer the state tensors of the former one, on the mesh of its own parameters.
+    Returns whether the tensors match those that `settle` would make; if not, the optimizer stays without a state."""
     if not is_elementwise(optimizer) or type(former) is not type(optimizer) or optimizer.state:
         return False
     mine, theirs = parameters_of(optimizer), parameters_of(former)

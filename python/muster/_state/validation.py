@@ -1,4 +1,4 @@
-"""Whether a saved state fits the objects of a script. A mismatch is the script's, not the storage's: an older
+"""Whether a saved state fits the objects of a script. A mismatch lies in the script, not in the storage: an older
 checkpoint would not fit either."""
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ def warn(line: str) -> None:
 
 
 def class_of(own: Any) -> str | None:
-    """Returns the class name of an optimizer or scheduler, since these load the state of any other class without complaint."""
+    """Returns the class name of an optimizer or scheduler, since such objects load the state of any other class without complaint."""
     own = getattr(own, "muster_wrapped", own)
     classes = type(own).__mro__
     stock = [each for each in classes if each.__module__.startswith("torch.optim")]
@@ -75,10 +75,10 @@ def class_of(own: Any) -> str | None:
 
 
 def check(name: str, own: Any, saved: Any, saved_class: str | None, models: Iterable[torch.nn.Module] = ()) -> None:
-    """Raises for what `load_state_dict` would accept and get wrong.
+    """Raises for a state that `load_state_dict` would accept and get wrong.
 
     saved: with tensors, or with their places
-    models: which name the parameters of an optimizer"""
+    models: the models that name the parameters of an optimizer"""
     own_class = class_of(own)
     if saved_class and own_class and saved_class != own_class:
         raise mismatch(name, f"it was saved by {saved_class}, and the script has {own_class}")
@@ -93,7 +93,7 @@ def check(name: str, own: Any, saved: Any, saved_class: str | None, models: Iter
 
 
 def check_new(name: str, state: Any, unused: dict[str, Any]) -> None:
-    """Where a script may load only some of the saved objects: raises if a new one is one of the others, renamed."""
+    """Where a script may load only some of the saved objects: raises if a new object looks like an unused one, renamed."""
     for other, saved in unused.items():
         if isinstance(state, dict) and isinstance(saved, dict) and state.keys() == saved.keys():
             raise mismatch(name, f"it is not saved, but `{other}` is, which the script does not load")
@@ -106,9 +106,9 @@ def _check_optimizer(name: str, own: torch.optim.Optimizer, saved: dict[str, Any
     if type(own) not in BY_ELEMENT:
         return
     for theirs, mine in zip(saved["param_groups"], own.param_groups):
-        other = _TELLING & (theirs.keys() ^ mine.keys())
-        if other:
-            raise mismatch(name, f"it was saved by another optimizer than {type(own).__name__} (see {sorted(other)})")
+        differing = _TELLING & (theirs.keys() ^ mine.keys())
+        if differing:
+            raise mismatch(name, f"it was saved by another optimizer than {type(own).__name__} (see {sorted(differing)})")
         for index, parameter in zip(theirs["params"], mine["params"]):
             for key, tensor in leaves(saved["state"].get(index, {})):
                 if key != "/step" and tensor.shape and tuple(tensor.shape) != tuple(parameter.shape):
@@ -121,6 +121,6 @@ def load(name: str, own: Any, saved: Any, loader: Any = give) -> None:
     try:
         loader(own, saved)
     except (RuntimeError, ValueError, LookupError, TypeError, AttributeError, AssertionError) as error:
-        if "out of memory" in str(error) or "CUDA error" in str(error):  # the machine's fault
+        if "out of memory" in str(error) or "CUDA error" in str(error):  # an error of the machine
             raise
         raise mismatch(name, f"{type(error).__name__}: {' '.join(str(error).split())[:2000].rstrip('.')}") from error

@@ -27,17 +27,17 @@ class Span(NamedTuple):
 
 
 def batches(tensors: Iterable[tuple[Hashable, torch.Tensor]]) -> list[list[Span]]:
-    """Cuts large tensors and groups small ones, since each kernel takes the host some microseconds."""
-    found: list[list[Span]] = []
+    """Cuts large tensors and groups small tensors, since each kernel takes the host some microseconds."""
+    result: list[list[Span]] = []
     room = 0
     for key, tensor in tensors:
         for number, source in enumerate(as_bytes(tensor).split(BATCH_BYTES) if tensor.is_contiguous() else [tensor]):
-            if not found or size_of(source) > room:
-                found.append([])
+            if not result or size_of(source) > room:
+                result.append([])
                 room = BATCH_BYTES
-            found[-1].append(Span(key, number * BATCH_BYTES, source))
+            result[-1].append(Span(key, number * BATCH_BYTES, source))
             room -= size_of(source)
-    return found
+    return result
 
 
 def joined(batch: Sequence[Span]) -> torch.Tensor:
@@ -60,5 +60,5 @@ def of_batch(batch: Sequence[Span]) -> torch.Tensor:
 
 
 def of_all(tensors: Iterable[tuple[Hashable, torch.Tensor]]) -> torch.Tensor:
-    """A row for each batch. There must be a tensor."""
+    """A row for each batch. There must be at least one tensor."""
     return torch.stack([of_batch(batch) for batch in batches(tensors)])

@@ -1,4 +1,4 @@
-"""Keeps page faults out of the steps of a model on CPUs, and out of the recovery of a large one.
+"""Keeps page faults out of the steps of a model on CPUs, and out of the recovery of a large model.
 
 glibc returns freed gradients and buckets to the kernel, and faults them in again 4 KiB at a time. So the heap is not trimmed, and
 in a recovery it grows into address space that is marked for huge pages. A GPU's caching allocator needs no such help.
@@ -24,11 +24,11 @@ MODEL_BYTES_MIN = 32 << 20
 RESERVED_MODELS = 6  # parameters, two moments, gradients, buckets, temporaries
 WARM_STEPS = 2  # DDP rebuilds its buckets in its second step
 HINT_FILE = "model-bytes"
-CALM_FILE = "model-trains"  # absent during a recovery, which a spare's page faults would slow down
+TRAINING_FILE = "model-trains"  # absent during a recovery, which a spare's page faults would slow down
 LOOK_SECONDS = 0.5
 PIECE_BYTES = 16 << 20  # that a spare faults in before it looks for a command again
 PREPARED_MODELS = 5  # the reserve without temporaries
-AVAILABLE_SHARE_MAX = 1 / 3  # that a spare takes; it displaces cached files
+AVAILABLE_SHARE_MAX = 1 / 3  # that a spare takes; the spare's heap displaces cached files
 
 # As in malloc.h, with glibc's default number of mappings and the highest threshold that it would choose.
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD, M_MMAP_MAX = -1, -3, -4
@@ -43,14 +43,14 @@ class Heap:
 
     def __init__(self, folder: str) -> None:
         self._hint = os.path.join(folder, HINT_FILE)
-        self._calm = os.path.join(folder, CALM_FILE)
+        self._training = os.path.join(folder, TRAINING_FILE)
         self._libc = _glibc()
         self._model_bytes = 0
         self._steps = 0  # in this group
         self._keeps = False  # large blocks come from the heap
 
     def note(self, parameters: list[torch.Tensor]) -> None:
-        """These are trained."""
+        """Notes the size of the trained parameters."""
         self._model_bytes = sum(size_of(p) for p in map(stored, parameters) if p.device.type == "cpu")
         if self._model_bytes >= MODEL_BYTES_MIN and self._libc:
             self._stop_trimming()
@@ -62,10 +62,10 @@ class Heap:
         self._libc.mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN)
 
     def prepare(self, is_wanted: Callable[[float], bool]) -> None:
-        """In a new process; returns when it is wanted, or has nothing more to do.
+        """Faults the heap in, in a new process. Returns when the process is wanted, or has nothing more to do.
 
         is_wanted: waits for so many seconds at most"""
-        while not os.path.exists(self._calm):
+        while not os.path.exists(self._training):
             if is_wanted(LOOK_SECONDS):
                 return
         model_bytes = self._hinted()
@@ -84,10 +84,10 @@ class Heap:
                 self._libc.madvise(*pages, MADV_FREE)
 
     def recovers(self) -> None:
-        """Before the former gradients are freed, or a model is built."""
+        """Called before the former gradients are freed, or a model is built."""
         self._steps = 0
         with contextlib.suppress(OSError):
-            os.unlink(self._calm)
+            os.unlink(self._training)
         size = self._model_bytes or self._hinted()
         if size >= MODEL_BYTES_MIN and not self._keeps:
             with self._reserved(RESERVED_MODELS * size):
@@ -98,7 +98,7 @@ class Heap:
         if self._steps == 1 and self._model_bytes >= MODEL_BYTES_MIN:
             self._write(self._hint, str(self._model_bytes))
         if self._steps == WARM_STEPS and self._model_bytes >= MODEL_BYTES_MIN:
-            self._write(self._calm, "")
+            self._write(self._training, "")
         if self._steps == WARM_STEPS and self._keeps:
             self._keeps = False
             self._libc.mallopt(M_MMAP_MAX, MAPPINGS)
@@ -122,7 +122,7 @@ class Heap:
 
     @staticmethod
     def _write(path: str, text: str) -> None:
-        """Over the same text of another rank, so that a reader never finds it empty."""
+        """Overwrites the same text of another rank without truncating, so that a reader never finds the file empty."""
         with contextlib.suppress(OSError), open(os.open(path, os.O_CREAT | os.O_WRONLY, 0o600), "w", encoding="ascii") as file:
             file.write(text.ljust(20))
 

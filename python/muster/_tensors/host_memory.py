@@ -1,4 +1,4 @@
-"""How much memory this process may still take. The Java class HostMemory finds the same for the agent."""
+"""How much memory this process may still take. The Java class HostMemory finds the same figure for the agent."""
 
 from __future__ import annotations
 
@@ -34,13 +34,13 @@ def _has_room(folder: str | Path) -> bool:
 
 
 def leaves_room_for_loaders(folder: str | Path, size: int) -> bool:
-    """Whether a file of this size in shared memory leaves what the script's loader workers may need there."""
+    """Whether a file of this size in shared memory leaves the room that the script's loader workers may need there."""
     usage = shutil.disk_usage(folder)
     return size + min(max(usage.total // 8, LOADER_BYTES_MIN), LOADER_BYTES_MAX) <= usage.free
 
 
 def available_bytes(root: Path = Path("/")) -> int | None:
-    """On the host, and below the limits of this process's control groups; None if nothing can be read."""
+    """The memory that is available on the host and below the limits of this process's control groups; None if nothing can be read."""
     rooms, groups = [], []
     with contextlib.suppress(OSError, ValueError):
         rooms.append(_field(root / "proc/meminfo", "MemAvailable:") << 10)

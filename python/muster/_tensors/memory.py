@@ -1,4 +1,4 @@
-"""The memory behind tensors: reading it, taking over that of another tensor, and getting fresh memory cheaply."""
+"""The memory behind tensors: reading it, taking over another tensor's memory, and getting fresh memory cheaply."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _Unbounded = ctypes.c_ubyte * sys.maxsize  # an array of a given size is a new c
 
 
 def has_size(tensor: torch.Tensor | None) -> bool:
-    """The parameters of a lazy module have none before its first call."""
+    """The parameters of a lazy module have no size before the module's first call."""
     return tensor is not None and not torch.nn.parameter.is_lazy(tensor)
 
 
@@ -27,7 +27,7 @@ def size_of(tensor: torch.Tensor) -> int:
 
 
 def view_at(address: int, size: int) -> memoryview:
-    """Unlike `ctypes.string_at`, it also works from 2 GiB on."""
+    """Unlike `ctypes.string_at`, this also works from 2 GiB on."""
     return memoryview(_Unbounded.from_address(address))[:size].cast("B") if size else memoryview(b"")
 
 
@@ -42,9 +42,9 @@ def is_same(one: torch.Tensor, other: torch.Tensor) -> bool:
 
 
 def adopt(tensor: torch.Tensor, former: torch.Tensor) -> bool:
-    """Makes `tensor` use the memory of `former` and frees its own, if nothing else can refer to that. Returns whether it did.
+    """Makes `tensor` use the memory of `former` and frees its own, if nothing else can refer to that memory. Returns whether it did.
 
-    A view or a flat buffer would keep the old values, so a tensor that shares its storage is left alone. So is one on a
+    A view or a flat buffer would keep the old values, so a tensor that shares its storage is left alone. So is a tensor on a
     GPU: a CUDA graph may have recorded its address.
     """
     if not (_owns_storage(tensor) and _owns_storage(former) and _is_alike(tensor, former)):
@@ -58,16 +58,16 @@ def adopt(tensor: torch.Tensor, former: torch.Tensor) -> bool:
 
 
 def prefer_huge_pages(tensor: torch.Tensor) -> None:
-    """For memory that is about to be written for the first time: page faults would take longer than the copy."""
+    """Asks for huge pages for memory that is about to be written for the first time: page faults would take longer than the copy."""
     if tensor.device.type == "cpu" and tensor.is_contiguous() and size_of(tensor) >= 2 * HUGE_PAGE_BYTES:
         advise_huge_pages(tensor.data_ptr(), size_of(tensor))
 
 
 def advise_huge_pages(address: int, size: int) -> None:
-    """For all pages that this range of bytes touches, so that a huge page can span the border between two tensors."""
+    """Covers all pages that this range of bytes touches, so that a huge page can span the border between two tensors."""
     begin = address - address % mmap.PAGESIZE
     length = address + size - begin
-    with contextlib.suppress(AttributeError):  # only Linux has them
+    with contextlib.suppress(AttributeError):  # only Linux has this advice
         ctypes.CDLL(None).madvise(ctypes.c_void_p(begin), ctypes.c_size_t(length), mmap.MADV_HUGEPAGE)
 
 
@@ -76,7 +76,7 @@ def _is_alike(one: torch.Tensor, other: torch.Tensor) -> bool:
 
 
 def _owns_storage(tensor: torch.Tensor) -> bool:
-    """Whether it fills a storage in ordinary host memory."""
+    """Whether the tensor fills a storage in ordinary host memory."""
     if type(tensor) not in (torch.Tensor, torch.nn.Parameter) or tensor.layout != torch.strided or tensor.device.type != "cpu":
         return False
     if tensor.is_quantized or tensor.is_conj() or tensor.grad_fn is not None or tensor.is_shared():

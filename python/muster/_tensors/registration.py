@@ -32,6 +32,6 @@ def _unregister(whole: torch.Tensor, process: int) -> None:
 
 
 def _clear_error() -> None:
-    """CUDA keeps the error for the next kernel launch, which would otherwise be one of the script's."""
+    """CUDA keeps the error for the next kernel launch, which would otherwise be a launch by the script."""
     with contextlib.suppress(RuntimeError):
         torch.ones(1, device="cuda").add_(1)

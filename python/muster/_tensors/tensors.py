@@ -1,5 +1,5 @@
-"""The places of a state's tensors in a snapshot's buffer, and the safetensors header that tells the agent of them. Of a tensor
-that is spread over ranks the buffer has this rank's part, and the header's metadata says what it is a part of."""
+"""The places of a state's tensors in a snapshot's buffer, and the safetensors header that describes them to the agent. For a tensor
+that is spread over ranks, the buffer has this rank's shard, and the header's metadata has the whole shape and the shard's offset."""
 
 from __future__ import annotations
 
@@ -49,31 +49,31 @@ SPARED_BYTES = 256 << 20  # of the host's or the container's memory, which a fil
 
 def plain(tensor: torch.Tensor) -> torch.Tensor:
     """The tensor in a dtype that safetensors supports. Other complex tensors get one more dimension, for the real and the
-    imaginary part; any other becomes bytes. The reader has to know the original dtype."""
+    imaginary part; any other tensor becomes bytes. The reader has to know the original dtype."""
     if tensor.dtype in TYPES:
         return resolved(tensor)
     return torch.view_as_real(resolved(tensor)) if tensor.is_complex() else as_bytes(tensor)
 
 
 def as_bytes(tensor: torch.Tensor) -> torch.Tensor:
-    """All elements in a row, in the same memory where they lie so."""
+    """All elements in a row, in the same memory if the tensor is contiguous."""
     dense = resolved(tensor.detach()).contiguous()
     return dense.as_strided([dense.numel()], [1]).view(torch.uint8)  # a single element is contiguous with any stride
 
 
 def tensors_of(found: dict[str, Any]) -> dict[str, torch.Tensor]:
-    """With the elements of each `Part` in its place."""
+    """The same tensors, with each `Part` replaced by its elements."""
     return {name: own.tensor if isinstance(own, Part) else own for name, own in found.items()}
 
 
 class TensorFile:
-    """Has only the header; the rest is a hole, which takes no memory. Where shared memory has no room, the file lies on disk, with
+    """Has only the header; the rest is a hole, which takes no memory. Where shared memory has no room, the file is stored on disk, with
     a link in its place."""
 
     def __init__(self, path: str, disk: str | None = None) -> None:
         self._path = path
         self._disk = disk  # folder; None: shared memory only
-        self._layout: Layout | None = None  # most states have the same one each time
+        self._layout: Layout | None = None  # most states have the same layout each time
         self._described: Layout | None = None
 
     @without_collector()
@@ -114,23 +114,23 @@ def _write_head(path: str, layout: Layout) -> None:
 
 
 def remove(path: str) -> None:
-    """With what it links to; nothing when there is none."""
+    """Removes the file, and its target if it is a link. A missing file is no error."""
     for place in {os.path.realpath(path), path}:
         if os.path.lexists(place):
             os.unlink(place)
 
 
 class Layout:
-    """Where each tensor lies.
+    """The place of each tensor in a buffer.
 
-    kinds: name, type and shape of each
-    parts: what some of them are a part of
-    offsets: of each from the first, in their order
+    kinds: name, type and shape of each tensor
+    parts: for each shard, the whole shape and the shard's offset
+    offsets: the offset of each tensor from the first tensor, in the order of the buffer
     """
 
     def __init__(self, kinds: list[Any], parts: dict[str, str], tensors: dict[str, torch.Tensor]) -> None:
         self.kinds, self.parts = kinds, parts
-        order = sorted(  # all are aligned, and those of one type lie together
+        order = sorted(  # all tensors are aligned, and tensors of one type are adjacent
             tensors, key=lambda name: (-tensors[name].element_size(), str(tensors[name].dtype))
         )
         table: dict[str, Any] = {"__metadata__": parts} if parts else {}
