@@ -1,4 +1,4 @@
-"""A stand-in for the agent's side of the conversation about snapshots."""
+"""A fake of the agent's side of the conversation about snapshots."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from muster._agent.requests import ANSWERS, Requests
 def answer_at_once(agent: Any, **answers: Callable[[], dict[str, Any]]) -> None:
     """Gives a mock of the agent real `requests`. Its `link.send` still records each message.
 
-    answers: by the kind of request; any other is answered without a problem"""
+    answers: by the kind of request; any other request is answered without a problem"""
     agent.requests = Requests(agent.link, agent.page)
     agent.over.return_value = agent.is_stopped.return_value = False
 

@@ -6,5 +6,5 @@ import os
 if not hasattr(os, "waitstatus_to_exitcode"):
     os.waitstatus_to_exitcode = lambda status: -os.WTERMSIG(status) if os.WIFSIGNALED(status) else os.WEXITSTATUS(status)
 
-# Since Python 3.14, a fork server starts a loader's workers, and each would import PyTorch anew.
+# Since Python 3.14, a fork server starts a loader's workers, and each worker would import PyTorch again.
 multiprocessing.set_forkserver_preload(["torch", "pytest"])

@@ -85,7 +85,7 @@ class SlotsAndClass(Habit):
 class OwnGenerators(Habit):
     def __init__(self, model):
         self.python, self.torch, self.turns = random.Random(1), torch.Generator().manual_seed(1), itertools.cycle([0.5, 1.0, 1.5])
-        if sys.version_info >= (3, 14):  # which cannot copy the iterators of itertools
+        if sys.version_info >= (3, 14):  # this Python cannot copy the iterators of itertools
             self.turns = iter([0.5, 1.0, 1.5] * 100)
 
     def forward(self, model, step, rank):
@@ -246,7 +246,7 @@ class PartialStateDict(Habit):
         return self.average.tolist(), self.updates
 
 
-ALL = Habit.__subclasses__()  # seeds choose from these, and mean the same script on each Python
+ALL = Habit.__subclasses__()  # seeds choose from these habits, and mean the same script on each Python
 
 
 class Counting(Habit):

@@ -1,4 +1,4 @@
-"""A state in one safetensors file: the header that the agent reads, followed by what a snapshot's buffer gets."""
+"""A state in one safetensors file: the header that the agent reads, followed by the content of a snapshot's buffer."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def read(path: str) -> dict[str, torch.Tensor]:
 
 
 def _view(memory: mmap.mmap, start: int, entry: dict[str, Any]) -> torch.Tensor | None:
-    """None: it has no elements."""
+    """Returns None if the tensor has no elements."""
     at, end = entry["data_offsets"]
     dtype = DTYPES[entry["dtype"]]
     if at == end:

@@ -1,4 +1,4 @@
-"""A saved state has stand-ins for the script's arguments."""
+"""A saved state has placeholders for the script's arguments."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Snapshots that are copied during the next step, with a stand-in for the copy."""
+"""Snapshots that are copied during the next step, with a fake copy."""
 
 from __future__ import annotations
 

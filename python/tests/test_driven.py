@@ -27,7 +27,7 @@ class CutShortError(Exception):
 
 
 class Framework:
-    """Keeps its model and optimizer between entries, and makes the rest anew, as Trainer does."""
+    """Keeps its model and optimizer between entries, and recreates all other objects, as Trainer does."""
 
     def __init__(self, rank: int = 0) -> None:
         torch.manual_seed(1)

@@ -1,4 +1,4 @@
-"""What a prelude does outside its process happens once, although later processes run it again."""
+"""A prelude's effects outside its process happen once, although later processes run the prelude again."""
 
 import contextlib
 import importlib
@@ -336,7 +336,7 @@ def test_a_setback_costs_one_level(setback, former, level):
 
 
 def levels_after(generations, reasons, can_restart_as_whole):
-    """After setbacks that all happen at step 40."""
+    """The levels after setbacks that all happen at step 40."""
     found, setback = [], None
     for generation, reason in zip(generations, reasons):
         setback = levels.counted(generation, 40, reason, setback)

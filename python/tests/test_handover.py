@@ -366,7 +366,7 @@ def test_ranks_that_swap_their_shards_cut_them_alike() -> None:
 
 @pytest.mark.skipif(torch.__version__ < "2.0", reason="needs step hooks")
 def test_a_step_hook_runs_once_on_survivors_and_on_new_ranks() -> None:
-    """It may call a collective."""
+    """The hook may call a collective."""
     for former in (built(1, steps=2), None):
         objects, calls = built(2), []
         objects["optimizer"].register_step_pre_hook(lambda *_, calls=calls: calls.append(1))
@@ -407,7 +407,7 @@ def test_a_lazy_module_has_no_size_yet(tmp_path: Any) -> None:
 
 
 def test_an_update_after_the_first_is_confirmed_between_hosts() -> None:
-    """Only the first one of a step waits for all ranks."""
+    """Only the first update of a step waits for all ranks."""
     objects, run = built(1), entered(0)
     with mock.patch.object(run._gate, "_spans_gpu_hosts", return_value=True), mock.patch.object(completion, "confirm") as confirm:
         run.restore(**objects, second=torch.optim.SGD(objects["model"].parameters(), lr=0.1))

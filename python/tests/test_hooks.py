@@ -1,4 +1,4 @@
-"""The hook by which Muster acts when a rank imports a framework. Stand-ins take the place of the frameworks and of the package."""
+"""The hook by which Muster acts when a rank imports a framework. Fakes take the place of the frameworks and of the package."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a reloaded script constructs differently wins over the saved state, and nothing else does."""
+"""A value that a reloaded script constructs differently wins over the saved state, and no other value does."""
 
 from __future__ import annotations
 

@@ -108,7 +108,7 @@ def test_a_folder_changes_with_its_data_and_not_with_an_index(tmp_path: Path) ->
 
 
 def given(checkout: Path, script: str) -> Any:
-    """Runs the script in a watched process, and returns the digests of what it takes as given."""
+    """Runs the script in a watched process, and returns the digests of the files that the script takes as given."""
     watch = f"""
         import json, os, sys
         os.environ["MUSTER_KEY_FILE"] = "/nowhere"

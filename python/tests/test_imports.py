@@ -20,9 +20,9 @@ from muster._tensors.skeleton import Place
 
 PYTHON = Path(__file__).resolve().parents[1]
 
-# Their modules run where the package must not be loaded, and import each other by top-level names.
+# The modules of these packages run where the package must not be loaded, and import each other by top-level names.
 STANDALONE = ("_before_script", "preload")
-# A package or a public module imports only itself and those before it.
+# A package or a public module imports only itself and the layers before it.
 LAYERS = [
     *STANDALONE,
     *("_private_names", "_patching", "_overhead", "_data", "_agent", "_tensors", "_groups", "_state", "_objects", "_snapshots"),

@@ -237,5 +237,5 @@ def test_a_training_in_another_folder_than_the_first_is_reported(tmp_path: Path,
 
 
 def signs_of(record: Record, folder: str = "out/fold0") -> set[str]:
-    """`KinshipTest` has what the master concludes from them."""
+    """`KinshipTest` has the master's conclusions from these signs."""
     return set(first_training.compared(record, OutputFolder.of(folder), 1).signs) - {"in_place"}

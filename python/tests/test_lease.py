@@ -49,7 +49,7 @@ def exit_code_of(work: Callable[[], object]) -> int:
 
 
 def restarted_rank() -> script.Script:
-    """Connects to a stand-in for the agent, which writes the kind of each message into the file `sent`."""
+    """Connects to a fake agent, which writes the kind of each message into the file `sent`."""
 
     def send(kind: str, **_: object) -> None:
         with open("sent", "a", encoding="utf-8") as file:

@@ -1,4 +1,4 @@
-"""Who loads the batches changes while a script trains; the batches do not."""
+"""The number of loader workers changes while a script trains; the batches do not."""
 
 import os
 import random
@@ -57,7 +57,7 @@ class Slow(Dataset):
 
 
 class Run:
-    """What the package needs of one."""
+    """The part of a `Run` that the package needs."""
 
     rank, world_size, step = 0, 1, 7
     micro = None
@@ -84,7 +84,7 @@ class FeedTest(unittest.TestCase):
             self.addCleanup(patch.stop)
 
     def trained(self, draws=False, loader_first=False, micro=None):
-        """Batches, random numbers that the training drew, and what was told."""
+        """Batches, random numbers that the training drew, and the reported lines."""
         torch.manual_seed(3)
         random.seed(3)
         run, batches, numbers = Run(), [], []

@@ -1,4 +1,4 @@
-"""A state of very many tensors costs what its bytes cost: what is counted here are calls."""
+"""A state of very many tensors costs what its bytes cost. These tests count calls."""
 
 from __future__ import annotations
 

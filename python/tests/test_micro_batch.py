@@ -1,4 +1,4 @@
-"""What `run.batch()` tells: less than the largest micro-batch where memory runs out, or where that is faster."""
+"""`run.batch()` returns less than the largest micro-batch where memory runs out, or where that is faster."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ FULL = RuntimeError("CUDA out of memory. Tried to allocate 2.00 GiB")
 
 
 class Run:
-    """What the package needs of one."""
+    """The part of a `Run` that the package needs."""
 
     def __init__(self, rank: int = 0, world_size: int = 1, layers: tuple[torch.nn.Module, ...] = ()) -> None:
         self.rank, self.world_size, self.device = rank, world_size, torch.device("cpu")
@@ -54,7 +54,7 @@ class MicroBatchTest(unittest.TestCase):
         return micro
 
     def stepped(self, run: Run, micro: MicroBatch, steps: int, asks: bool = True) -> list[int]:
-        """The size of each; 12 is the fastest."""
+        """Returns the micro-batch size of each step; 12 is the fastest."""
         sizes = []
         for _ in range(steps):
             micro.begins()
@@ -146,7 +146,7 @@ class MicroBatchTest(unittest.TestCase):
         micro.batch()
         micro.leaves()
         self.kills += 1
-        self.assertEqual(16, self.joined(Run()).batch().micro)  # then it is killed, but not by the OOM killer
+        self.assertEqual(16, self.joined(Run()).batch().micro)  # then the rank is killed, but not by the OOM killer
         run = Run()
         self.assertEqual(16, self.joined(run).batch().micro)
         self.assertEqual([], run.told)

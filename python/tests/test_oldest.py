@@ -1,7 +1,7 @@
 """The package works on the oldest Python that the wheel accepts.
 
-MUSTER_OLDEST_PYTHON names a Python 3.8; default: `python3.8` on the PATH, or that of pyenv. If it has no PyTorch, a
-stand-in takes its place.
+MUSTER_OLDEST_PYTHON names a Python 3.8; default: `python3.8` on the PATH, or that of pyenv. If that Python has no PyTorch,
+a fake takes PyTorch's place.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ NEWER = r"""
 
 
 def names(node: ast.AST) -> list[str]:
-    """What the node takes from a library: `owner.attribute`, `module.name` or `function(keyword`."""
+    """The names that the node takes from a library: `owner.attribute`, `module.name` or `function(keyword`."""
 
     def last(value: ast.AST) -> str:
         return getattr(value, "id", None) or getattr(value, "attr", "")
@@ -81,7 +81,7 @@ def names(node: ast.AST) -> list[str]:
 def oldest() -> str | None:
     named = os.environ.get("MUSTER_OLDEST_PYTHON")
     if named:
-        return named  # a wrong one fails the test rather than skips it
+        return named  # a wrong path fails the test rather than skips it
     pyenv = Path(os.environ.get("PYENV_ROOT", Path.home() / ".pyenv")).glob("versions/3.8.*/bin/python")
     for python in filter(None, [shutil.which("python3.8"), *map(str, sorted(pyenv))]):
         if subprocess.run([python, "-c", ""], capture_output=True, check=False).returncode == 0:  # pyenv's shims may refuse
@@ -90,7 +90,7 @@ def oldest() -> str | None:
 
 
 def modules() -> list[str]:
-    """Those that run before the script are top-level modules; sitecustomize acts when it is imported, so it is only compiled."""
+    """The modules that run before the script are top-level modules; sitecustomize acts when it is imported, so it is only compiled."""
     names = [file.stem for file in (PYTHON / "packaging").glob("*.py")]
     for file in sorted((PYTHON / "muster").rglob("*.py")):
         parts = file.relative_to(PYTHON).with_suffix("").parts

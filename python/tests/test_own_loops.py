@@ -1,4 +1,4 @@
-"""Steps and standstills of a loop without a framework, in one forked rank with a stand-in for its agent."""
+"""Steps and standstills of a loop without a framework, in one forked rank with a fake agent."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ HAS_HOOKS = hasattr(torch, "compiler")
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     Path("page").write_bytes(struct.pack("<qi", page.MAGIC, page.VERSION).ljust(page.SIZE, b"\0"))
-    torch.optim.SGD([torch.ones(1)], lr=1)  # its imports, once for all forks
+    torch.optim.SGD([torch.ones(1)], lr=1)  # runs the optimizer's imports once for all forks
 
 
 def steps_of(work: Callable[[], object], generation: int = 1) -> int:

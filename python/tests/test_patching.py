@@ -18,7 +18,7 @@ from muster._recovery import rank
 from processes import ranks
 
 PACKAGE = Path(__file__).resolve().parents[1] / "muster"
-# These run where the package, or even `functools`, must not be imported.
+# These modules run where the package, or even `functools`, must not be imported.
 STANDALONE = ("_before_script", "preload", "read_front_end.py")
 WRAPPING = ("wraps", "update_wrapper", "MethodType", "uncompiled")
 

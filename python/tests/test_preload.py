@@ -1,4 +1,4 @@
-"""A parent of ranks, and what a rank that is forked from it can tell from one that Python was started for."""
+"""A parent of ranks, and whether a forked rank can be told from a rank in a newly started Python."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pathlib import Path
 FOLDER = Path(__file__).parents[1] / "muster" / "preload"
 SUBREAPER = 36
 MARK = "{:019d}"
-PATIENCE = 400  # seconds; a parent imports beside other tests
+PATIENCE = 400  # seconds; a parent imports concurrently with other tests
 
 # `sys.audit` checks its arguments only if there is a hook, up to Python 3.13.
 AUDITED = """
@@ -89,7 +89,7 @@ class Agent:
         return link.recv(int.from_bytes(head, "big"), socket.MSG_WAITALL).decode().split("\0") if head else []
 
     def rank(self, arguments: tuple[str, ...] = (), **variables: str) -> tuple[int, str, str]:
-        """Exit status and output of one that is forked."""
+        """Exit status and output of a forked rank."""
         self.ranks += 1
         files = [str(self.folder / f"{name}-{self.ranks}") for name in ("out", "err")]
         words = [f"{name}={value}" for name, value in variables.items()]

@@ -1,4 +1,4 @@
-"""Snapshot buffers are made ready on a thread of their own, with stand-ins for the agent and for CUDA."""
+"""Snapshot buffers are made ready on a thread of their own, with fakes for the agent and for CUDA."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a rank makes of a signal that asks it to end."""
+"""How a rank handles a signal that asks it to end."""
 
 import os
 import signal
@@ -33,7 +33,7 @@ class SignalsTest(unittest.TestCase):
         self.assertEqual(0, os.waitpid(child, 0)[1])
 
     def handle(self) -> list:
-        """As a script does that also calls the handler which it has found."""
+        """As in a script whose handler also calls the former handler."""
         handled, found = [], signal.getsignal(signal.SIGTERM)
         signal.signal(signal.SIGTERM, lambda number, frame: (handled.append(number), found(number, frame)))
         self.addCleanup(signal.signal, signal.SIGTERM, found)

@@ -37,7 +37,7 @@ def agent(tmp_path: Path) -> Any:
 
 
 def offer(ring: str, tensors: list[Any], parcels: list[tuple[Any, ...]]) -> None:
-    """One attempt of the agent, with one slot. Each parcel has the bytes, and the fields after the slot's number."""
+    """One attempt of the agent, with one ring slot. Each parcel has the bytes, and the fields after the ring slot's number."""
     slots = Path(ring + ".slots")
     slots.write_bytes(bytes(64))
     table = json.dumps({"file": str(slots), "slots": 1, "tensors": tensors}).encode()

@@ -1,4 +1,4 @@
-"""A load on trial names what cannot be loaded, and changes nothing in the rank or its files."""
+"""A test load names the objects that cannot be loaded, and changes nothing in the rank or its files."""
 
 import pickle
 import random

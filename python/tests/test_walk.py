@@ -1,5 +1,5 @@
 """The state in a script's own objects, on two ranks that are forks. An exception stands for a kill, after which one rank builds
-the script's objects anew."""
+the script's objects again."""
 
 import contextlib
 import itertools
@@ -25,7 +25,7 @@ from muster._objects.whole import UnkeepableError
 from muster._state.rankplan import LostError
 from processes import ranks
 
-torch.optim.SGD([torch.zeros(1)], 0.1)  # loads what each fork would otherwise import for seconds
+torch.optim.SGD([torch.zeros(1)], 0.1)  # loads the modules that each fork would otherwise import for seconds
 
 STEPS = 10
 POINTS = ("forward", "backward", "update", "tail")
@@ -65,7 +65,7 @@ class Job:
         self.agent = mock.MagicMock(folder=folder, welcome={}, checks={}, **{"over.return_value": False})
 
     def reach(self, point, step):
-        """The other rank completes a step in whose update one dies."""
+        """The other rank completes a step in whose update a rank dies."""
         if self.kills:
             at, when, dead = self.kills[0]
             late = at == "update" and self.rank != dead

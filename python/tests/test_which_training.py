@@ -1,4 +1,4 @@
-"""A call tells one training from the next, and the script's own checkpoints show when the user has gone back."""
+"""A call tells one training from the next, and the script's own checkpoints show when the user has rolled back."""
 
 import sys
 

@@ -1,4 +1,4 @@
-"""What every rank has of its agent, whether it is an `Agent` or a `Script`."""
+"""A rank's connection to its agent: the interface that `Agent` and `Script` share."""
 
 from __future__ import annotations
 

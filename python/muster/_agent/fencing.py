@@ -4,7 +4,7 @@ import os
 import sys
 from typing import NoReturn
 
-FENCED = 75  # "requeue me", as every fenced process of a run
+FENCED = 75  # "requeue me", the exit code of every fenced process of a run
 
 
 def fence(reason: str) -> NoReturn:

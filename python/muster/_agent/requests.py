@@ -28,10 +28,10 @@ CLOSED = "the agent closed the connection before it replied; see agents/NODE.log
 
 
 class Requests:
-    """The agent answers the requests of one kind in their order. Any thread. A request needs the lease, since most of them make
-    the agent save something.
+    """The agent answers the requests of one kind in their order. Thread-safe. A request needs the lease, since most requests
+    make the agent save state.
 
-    news: notified of each answer, and by the reader of the link of whatever else a wait may depend on
+    news: notified of each answer; the link's reader also notifies it of other messages that may end a wait
     """
 
     def __init__(self, link: Link, page: ControlPage) -> None:
@@ -51,16 +51,16 @@ class Requests:
         return answer
 
     def flush(self) -> None:
-        """Returns when the agent has read all earlier messages, so that it knows them before it sees this process exit."""
+        """Returns when the agent has read all earlier messages, so that they precede the exit of this process."""
         with contextlib.suppress(OSError, concurrent.futures.TimeoutError):
             self.send("note", name="").result(FLUSH_SECONDS)  # the agent refuses that name at once
 
-    def wait_for(self, is_so: Callable[[], bool], seconds: float | None = None) -> bool:
+    def wait_for(self, condition: Callable[[], bool], seconds: float | None = None) -> bool:
         with self.news:
-            return self.news.wait_for(is_so, seconds)
+            return self.news.wait_for(condition, seconds)
 
     def takes(self, message: dict[str, Any]) -> bool:
-        """Whether the message has answered one of them."""
+        """Whether the message has answered an open request."""
         with self.news:
             waiting = self._open.get(message["type"])
             if not waiting:

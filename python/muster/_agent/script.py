@@ -1,4 +1,4 @@
-"""The connection of a script that is restarted as a whole: a plain command of `muster run`, whose rank
+"""The connection of a script that is restarted as a whole: an unmanaged command of `muster run`, whose rank
 the environment gives."""
 
 from __future__ import annotations
@@ -40,12 +40,12 @@ class Script:
         muster_ending.begin()
         muster_stack.begin_apart()
 
-    def listen(self, told: Callable[[str], Any]) -> None:
-        """From now on a thread calls `told` with `halt` or `revoke` when the agent has sent that."""
+    def listen(self, on_command: Callable[[str], Any]) -> None:
+        """From now on a thread calls `on_command` with `halt` or `revoke` when the agent has sent that command."""
 
         def obey() -> None:
             for kind in iter(self._orders.get, None):
-                told(kind)
+                on_command(kind)
 
         self.read_in_background()
         threading.Thread(target=obey, daemon=True, name="muster-orders").start()
@@ -91,7 +91,7 @@ def started_by_muster() -> bool:
 
 
 def in_groups() -> bool:
-    """A worker that `muster.elastic` brings into group after group."""
+    """Whether this is a managed worker, which `muster.elastic` brings into group after group."""
     return "MUSTER_SOCKET" in os.environ and not started_by_muster()
 
 

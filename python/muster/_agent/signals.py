@@ -22,7 +22,7 @@ class Signals:
     """Holds back the signals that ask this process to end, from the script's handlers too."""
 
     def __init__(self, outlives: Callable[[int], bool], awaits_step: bool = False) -> None:
-        """outlives: whether this process may go on; called on a thread of its own
+        """outlives: whether this process may continue; called on a thread of its own
         awaits_step: the step in flight has to end, also if the script has no handler"""
         self._outlives, self._awaits_step = outlives, awaits_step
         self.heard = 0  # the newest signal, unless it was for this rank alone and has been passed on
@@ -32,11 +32,11 @@ class Signals:
         os.register_at_fork(after_in_child=self.restore)  # loaders end as they always do
 
     def take(self, only_own: bool = False) -> None:
-        """Also takes the place of the handlers that the script has set since the last call.
+        """Installs Muster's handlers, also in place of the handlers that the script has set since the last call.
 
         only_own: a signal for which the script has set no handler is left as it is"""
         if threading.current_thread() is not threading.main_thread():
-            return  # Python lets only that one set handlers
+            return  # Python lets only the main thread set handlers
         for number in ASK_FOR_THE_END:
             handler = handler_of(number)
             if has_own_handler(number) or (handler in USUAL and not only_own):
@@ -54,7 +54,7 @@ class Signals:
         return isinstance(handler, _Held) and handler.signals is self
 
     def release(self) -> int:
-        """From now on signals do what they would without Muster; any thread. Returns the one that was held back, or 0."""
+        """From now on signals do what they would without Muster; any thread. Returns the signal that was held back, or 0."""
         self._is_released, number = True, self.heard
         return number if self._held.pop(number, False) else 0
 
@@ -81,13 +81,13 @@ class Signals:
 
 
 class _Held:
-    """The handler that takes the place of another."""
+    """Muster's handler, which wraps the former handler of a signal."""
 
     def __init__(self, signals: Signals, former: Any) -> None:
         self.signals, self.former = signals, former
 
     def __call__(self, number: int, frame: FrameType | None) -> None:
-        is_chained = signal.getsignal(number) is not self  # a later handler of the script calls the one that it has found
+        is_chained = signal.getsignal(number) is not self  # a later handler of the script calls its predecessor
         if not is_chained and self.signals.holds_back(number):
             return
         if callable(self.former):
@@ -103,7 +103,7 @@ def handler_of(number: int) -> Any:
 
 
 def is_handled(number: int) -> bool:
-    """Whether the script gets to run code at this signal: a handler, or whatever a `KeyboardInterrupt` unwinds."""
+    """Whether the script gets to run code at this signal: a handler, or the clean-up after a `KeyboardInterrupt`."""
     return callable(handler_of(number))
 
 

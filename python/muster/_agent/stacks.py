@@ -28,8 +28,8 @@ class Frame(NamedTuple):
 class Sample(NamedTuple):
     """The innermost frames; None if the thread has ended.
 
-    own: of the watched thread
-    acting: the same, or that of the thread that runs Python code of the backward pass for it
+    own: the frame of the watched thread
+    acting: the same frame, or the frame of the thread that runs Python code of the watched thread's backward pass
     """
 
     own: Frame | None
@@ -39,7 +39,7 @@ class Sample(NamedTuple):
 class Status(NamedTuple):
     """What the kernel reports about a thread.
 
-    ticks: its CPU time so far"""
+    ticks: the thread's CPU time so far"""
 
     sleeps: bool
     waits_for_disk: bool
@@ -47,7 +47,7 @@ class Status(NamedTuple):
 
 
 class WatchedThread:
-    """A thread of this process. The methods that ask the kernel may raise OSError once it has ended."""
+    """A thread of this process. The methods that ask the kernel may raise OSError once the thread has ended."""
 
     def __init__(self, thread_id: int, native_id: int) -> None:
         self.thread_id, self.native_id = thread_id, native_id
@@ -69,13 +69,13 @@ class WatchedThread:
         return next((each for each in others if _is_of_native_thread(_copy_of_stack(each))), None)
 
     def frames(self) -> list[FrameType]:
-        """Returns the frames themselves, the innermost first, from those of the backward pass on. Only for a thread that stands still."""
+        """Returns the live frames, the innermost first, beginning with the backward pass. The thread must be stalled."""
         own, acting = self.sample()
         threads = [self.thread_id] if acting is own else [self._helper(), self.thread_id]
         return [frame for each in threads for frame in _stack(each)]
 
     def status(self) -> Status:
-        """The file stays open, since each system call hands the interpreter over."""
+        """The file stays open, since each system call releases the GIL."""
         if self._stat is None:
             self._stat = os.open(f"{self._task}/stat", os.O_RDONLY)
             weakref.finalize(self, os.close, self._stat).atexit = False  # type: ignore[misc]
@@ -83,12 +83,12 @@ class WatchedThread:
         return Status(fields[0] == b"S", fields[0] == b"D", int(fields[11]) + int(fields[12]))
 
     def switches(self) -> int:
-        """How often it has left a CPU, which also counts wakes that are too short for a tick."""
+        """How often the thread has left a CPU, which also counts wakes that are too short for a tick."""
         with open(f"{self._task}/status", encoding="utf-8", errors="replace") as file:
             return sum(int(line.split()[-1]) for line in file if "ctxt_switches:" in line)
 
     def waits_for_child(self) -> bool:
-        """Whether it sleeps until a child process ends, as in `os.system`."""
+        """Whether the thread sleeps until a child process ends, as in `os.system`."""
         try:
             with open(f"{self._task}/wchan") as file:
                 return file.read() in ("do_wait", "kernel_wait4")

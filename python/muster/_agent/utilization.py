@@ -21,7 +21,7 @@ class Rate:
         self.restart()
 
     def restart(self) -> None:
-        """A group begins, and the time since the last one is no training."""
+        """A group begins, and the time since the last group is no training time."""
         self._since: float | None = None
         self._seconds = FIRST_SECONDS
         self._tokens = self._flops = 0.0
@@ -45,7 +45,7 @@ def report(tokens_per_second: float, flops_per_second: float, is_16_bit: bool) -
     if Link.newest and os.environ.get("RANK") == "0" and math.isfinite(tokens + flops):
         on_gpu = torch.cuda.is_initialized()
         gpu = torch.cuda.get_device_name() if on_gpu and is_16_bit else ""
-        with contextlib.suppress(OSError):  # the agent is gone, which others notice
+        with contextlib.suppress(OSError):  # the agent is gone, which the link's reader notices
             Link.newest.send("work", tokensPerSecond=tokens, flopsPerSecond=flops if on_gpu else 0.0, gpu=gpu)
 
 

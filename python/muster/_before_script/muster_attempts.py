@@ -1,8 +1,8 @@
-"""What the attempts of a run leave for each other. An attempt is one start of the script on all ranks.
+"""The notes and files that the attempts of a run leave for each other. An attempt is one start of the script on all ranks.
 
-A rank notes when a restart would have something to resume from, and its agent passes that on to the master.
+A rank notes when a restart would have saved state to resume from, and its agent passes the note on to the master.
 
-An attempt that begins again at step 0 would overwrite or delete what earlier attempts have saved. The files cannot be moved away
+An attempt that begins again at step 0 would overwrite or delete the files of earlier attempts. The files cannot be moved away
 in advance, because the script may resume from them. So each file is kept at the moment before the script destroys it, by a hard
 link or a rename. This module runs before the script, and must not import PyTorch.
 """
@@ -37,20 +37,20 @@ _keeper: Keeper | None = None
 
 
 def is_scratch(path: str) -> bool:
-    """Whether it is a cache, a lock or a device, which processes share without harm."""
+    """Whether the path is a cache, a lock or a device, which processes share without harm."""
     caches = tuple(os.path.join(os.path.abspath(os.environ[name]), "") for name in CACHES if os.environ.get(name))
     is_device = path.startswith(("/dev/", "/proc/", "/sys/")) and not path.startswith("/dev/shm/")
     return is_device or (path + os.sep).startswith(caches) or any(part in path + os.sep for part in SCRATCH)
 
 
 def note_resumable() -> None:
-    """Notes that a restart would resume from saved state, so that an error of the script is worth one."""
+    """Notes that a restart would resume from saved state, so that an error of the script is worth a restart."""
     _note(RESUMABLE)
 
 
 def note_training(generation: int, resumes: bool) -> None:
     """Notes how this attempt begins to train: after a step of an earlier attempt, or anew."""
-    if resumes or generation > 1:  # what the first attempt replaces is not of this run
+    if resumes or generation > 1:  # the files that the first attempt replaces are not of this run
         _note(f"attempt-{generation}.outcome", RESUMED if resumes else ANEW)
     if resumes:
         note_resumable()
@@ -116,7 +116,7 @@ class Keeper:
         _precede(os, "truncate", lambda path, length: self.keep(None if length else path, in_place=True))
         for module in ("builtins", "io"):
             _precede(sys.modules[module], "open", self._opens)
-        when_imported("torch", lambda module: _precede(module, "save", saves))  # these two open their file in native code
+        when_imported("torch", lambda module: _precede(module, "save", saves))  # both functions open their file in native code
         when_imported("safetensors.torch", lambda module: _precede(module, "serialize_file", saves))
         if sys.version_info < (3, 11):  # its `pathlib` has its own references to the functions of `os`
             when_imported("pathlib", follow_paths)
@@ -177,7 +177,7 @@ class Keeper:
                 return
 
     def _places(self, path: str) -> Iterator[str]:
-        """A file that is on another file system than the run folder is kept as far up in its own as is allowed."""
+        """A file that is on another file system than the run folder is kept in the outermost writable folder of its file system."""
         device = os.lstat(path).st_dev
         outer = [folder for folder in _parents(path) if os.stat(folder).st_dev == device and os.access(folder, os.W_OK)]
         if os.stat(self._run_folder).st_dev == device or not outer:
@@ -194,7 +194,7 @@ def _precede(owner: Any, name: str, before: Callable[..., None]) -> None:
         try:
             before(*arguments, **named)
         except TypeError:
-            pass  # the function itself tells what is wrong with its arguments
+            pass  # the wrapped function reports the wrong arguments
         return plain(*arguments, **named)
 
     wrapper = _BuiltIn(call) if isinstance(plain, type(len)) else call
@@ -202,7 +202,7 @@ def _precede(owner: Any, name: str, before: Callable[..., None]) -> None:
     for attribute in ("__name__", "__qualname__", "__doc__"):
         setattr(wrapper, attribute, getattr(plain, attribute))
     wrapper.__module__ = owner.__name__ if isinstance(owner, type(sys)) else plain.__module__  # where `pickle` finds it
-    for functions in (os.supports_dir_fd, os.supports_fd):  # `shutil` asks them
+    for functions in (os.supports_dir_fd, os.supports_fd):  # `shutil` consults these sets
         functions.update([wrapper] if plain in functions else [])
     setattr(owner, name, wrapper)
 

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 
 def gate(cuda: ModuleType) -> None:
-    """cuda: `torch.cuda`, which makes the call when it starts CUDA, before there is a context"""
+    """cuda: `torch.cuda`, which calls `_await_check` when it starts CUDA, before there is a context"""
     if "MUSTER_SOCKET" in os.environ and hasattr(cuda, "_lazy_call"):
         cuda._lazy_call(_await_check)
 

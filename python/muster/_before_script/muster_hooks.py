@@ -1,4 +1,4 @@
-"""Lets Muster act in a rank when its script imports a framework or steps an optimizer. Until then the script has nothing loaded for it."""
+"""Lets Muster act in a rank when its script imports a framework or steps an optimizer. Until then the package stays unloaded."""
 
 from __future__ import annotations
 
@@ -55,11 +55,11 @@ def at_once(action: Callable[[], object]) -> None:
 
 
 def begin(setting: str, folder: str, when_rank: WhenRank = at_once) -> bool:
-    """Sets the hooks in a rank of an unmanaged command. Returns whether this is one.
+    """Sets the hooks in a rank of an unmanaged command. Returns whether this process is such a rank.
 
     setting: the value of MUSTER_HOOKS, SECONDS:FOLDER, which are the time that a stop may take and the run folder
-    folder: of `sitecustomize`
-    when_rank: calls what depends on the state of the run, which a spare does only at the restart
+    folder: the folder of `sitecustomize`
+    when_rank: calls an action that depends on the state of the run; a spare defers the action until the restart
     """
     seconds, _, run = setting.partition(":")
     if not os.environ.get("TORCHELASTIC_ERROR_FILE", "").startswith(run + os.sep):
@@ -92,8 +92,8 @@ def registered_adapters() -> dict[str, str]:
     """The adapters that other packages register as entry points, in the form of ADAPTERS."""
     import importlib.metadata
 
-    found: Any = importlib.metadata.entry_points()
-    group = found.select(group=ENTRY_POINTS) if hasattr(found, "select") else found.get(ENTRY_POINTS, ())  # before Python 3.10
+    points: Any = importlib.metadata.entry_points()
+    group = points.select(group=ENTRY_POINTS) if hasattr(points, "select") else points.get(ENTRY_POINTS, ())  # before Python 3.10
     return {entry.name: entry.value for entry in group}
 
 
@@ -112,7 +112,7 @@ def _may_have_adapters() -> bool:
 
 
 def follow_loggers(run: str, when_rank: WhenRank = at_once) -> None:
-    """Also in a managed worker. The package imports PyTorch, so it waits until the script has done that."""
+    """Runs in a managed worker too. The package imports PyTorch, so the hooks wait until the script has imported PyTorch."""
 
     def attach(name: str) -> None:
         __import__("muster._loggers.hooks", fromlist=["imported"]).imported(LOGGERS[name], sys.modules[name], run, when_rank)
@@ -125,12 +125,12 @@ def follow_loggers(run: str, when_rank: WhenRank = at_once) -> None:
 
 
 def gate_gpus() -> None:
-    """Also in a managed worker."""
+    """Runs in a managed worker too."""
     when_imported("torch.cuda", muster_gpus.gate)
 
 
 def follow_files(run: str, when_rank: WhenRank = at_once) -> None:
-    """Also in a managed worker. A later start of the run compares the files that the script reads."""
+    """Runs in a managed worker too. A later start of the run compares the files that the script reads."""
     if run and "MUSTER_KEY_FILE" in os.environ and not muster_reads.current():
         reads = muster_reads.Reads(run, when_imported)
         when_rank(reads.begins)
@@ -207,7 +207,7 @@ class _Finder:
 
     def __init__(self) -> None:
         self.pending: dict[str, list[tuple[int, Callable[[ModuleType], object]]]] = {}
-        self._asking: set[str] = set()  # other finders of this kind ask this one in turn
+        self._asking: set[str] = set()  # other finders of this kind ask this finder in turn
 
     def find_spec(self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None) -> ModuleSpec | None:
         if name not in self.pending or name in self._asking:

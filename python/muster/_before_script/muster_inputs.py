@@ -54,12 +54,12 @@ class Inputs:
         return os.path.normpath(os.path.join(self._start, name))
 
     def digest(self, path: str) -> str | None:
-        """Of the content that the script has got, or would get."""
+        """The digest of the content that the script has read, or would read."""
         content = self._reads.contents.get(path)
         return digest_of_path(path) if content is None else digest_of(content)
 
     def is_own(self, path: str) -> bool:
-        """Whether the run has written it since this rank began. A user may edit a configuration file that has been read."""
+        """Whether the run has written the file since this rank began. A user may edit a configuration file that has been read."""
         reads = self._reads
         try:
             return path in reads.written or reads.is_fresh(reads.files[path][0] if path in reads.contents else os.stat(path).st_mtime_ns)
@@ -99,20 +99,20 @@ class Inputs:
         return not (has_code or self.is_own(folder) or re.search(OUTPUT_FOLDER, self._below_checkout(folder)))
 
     def _below_checkout(self, path: str) -> str:
-        """Without the folders that also hold the script or the working folder, whose names mean nothing."""
+        """The path without the folders that also hold the script or the working folder, whose names mean nothing."""
         return os.path.relpath(path, max((os.path.commonpath([path, each]) for each in (self._start, self._script)), key=len))
 
     def is_incidental(self, path: str) -> bool:
-        """Whether it belongs to the machine, to a cache or to Muster."""
+        """Whether the file belongs to the machine, to a cache or to Muster."""
         import re
 
         caches = [os.path.abspath(os.environ[name]) for name in CACHES if os.environ.get(name)]
         others = [*caches, *SYSTEM, sys.prefix, sys.base_prefix, "/tmp", "/var/tmp", os.environ.get("TMPDIR") or "/tmp"]
-        rest = self._below_checkout(path)
-        shared = path[: -len(rest)].rstrip(os.sep)
+        below_checkout = self._below_checkout(path)
+        shared = path[: -len(below_checkout)].rstrip(os.sep)
         is_foreign = any(is_within(path, each) and not (shared == self._start or shared.startswith(os.path.join(each, ""))) for each in others)
         is_cached = any(is_within(path, each) and not is_within(self._start, each) for each in (*caches, self._reads.run_folder))
-        return is_foreign or is_cached or bool(re.search(INCIDENTAL, rest))
+        return is_foreign or is_cached or bool(re.search(INCIDENTAL, below_checkout))
 
 
 def is_within(path: str, folder: str) -> bool:
@@ -120,7 +120,7 @@ def is_within(path: str, folder: str) -> bool:
 
 
 def _words_of_shell() -> list[str]:
-    """The scripts in the line of a rank that has started this process."""
+    """The shell scripts in the command line of the rank that has started this process."""
     try:
         with open(f"/proc/{os.getsid(0)}/cmdline", "rb") as file:
             return [os.fsdecode(word) for word in file.read().split(b"\0")[:3] if word.endswith(b".sh")]
@@ -178,9 +178,9 @@ def _parts_of_folder(path: str) -> Iterator[bytes]:
 
 
 def changed(recorded: dict[str, str], found: list[dict[str, str | None]]) -> list[str]:
-    """Pure. The names whose content has changed. What no process finds is no evidence, nor is what differs between processes.
+    """Pure. The names whose content has changed. A file that no process finds, or that differs between processes, is no evidence.
 
-    found: by each process that has looked"""
+    found: the digests by name, from each process that has looked"""
     now = {name: {each.get(name) for each in found} - {None} for name in recorded}
     return sorted(name for name, digests in now.items() if len(digests) == 1 and recorded[name] not in digests)
 
@@ -200,7 +200,7 @@ def seal(key: bytes, value: Any) -> bytes:
 
 
 def unseal(key: bytes, sealed: bytes) -> Any:
-    """None unless it was sealed with this key."""
+    """Returns the value, or None unless it was sealed with this key."""
     import hmac
     import json
     import zlib
@@ -244,7 +244,7 @@ def leave_at_exit(reads: Any) -> None:
 
 
 def main() -> None:
-    """Reads the key and what `leave_at_exit` has written, as lines of hex digits. Prints the names of the files that have changed."""
+    """Reads the key and the records of `leave_at_exit`, as lines of hex digits. Prints the names of the files that have changed."""
     import json
 
     key, *records = map(bytes.fromhex, sys.stdin.read().split())

@@ -38,10 +38,10 @@ def launcher_in(command: Any) -> str:
         words.pop(0)
     if not words or {"--help", "-h", "--version"} & set(words):
         return ""
-    program, *rest = os.path.basename(words[0]), *words[1:]
-    if program.startswith("python") and "-m" in rest[:2]:
-        return next((name for name in MODULES if name in rest[1:3]), "")
-    return program if program in PROGRAMS else "accelerate launch" if [program, *rest[:1]] == ["accelerate", "launch"] else ""
+    program, *arguments = os.path.basename(words[0]), *words[1:]
+    if program.startswith("python") and "-m" in arguments[:2]:
+        return next((name for name in MODULES if name in arguments[1:3]), "")
+    return program if program in PROGRAMS else "accelerate launch" if [program, *arguments[:1]] == ["accelerate", "launch"] else ""
 
 
 def _guard(owner: Any, name: str, launcher_of: Callable[..., str]) -> None:
@@ -63,7 +63,7 @@ def _has_joined_ranks() -> bool:
 
 
 def _refuse(launcher: str) -> NoReturn:
-    """A shell above this process must not go on to its next line, and exit with 0."""
+    """A shell above this process must not continue with its next line, and exit with 0."""
     line = (
         f"{REFUSAL} ({launcher}), so the job would run several times; put muster run directly before the launcher's line,"
         " or start the program that calls it with PATH=$(muster shims):$PATH and without muster run"

@@ -57,13 +57,13 @@ def is_installed(path: str) -> bool:
 
 
 class Reads:
-    """Acts for the rest of the process. All paths are absolute.
+    """Records the file accesses until the process ends. All paths are absolute.
 
-    files, folders: those that the script has read or listed before this process changed them, with their `stamp` at that time
-    contents: of the configuration files and sources among them, as the script got them
+    files, folders: the paths that the script has read or listed before this process changed them, with their `stamp` at that time
+    contents: the bytes of the configuration files and sources among `files`, as the script read them
     relative: the paths that the script gave relative to its working folder
     written: the files that this process has written, and their folders
-    seeds: PyTorch's, at the times when parameters were created
+    seeds: PyTorch's seeds at the times when parameters were created
     generators: the state of Python's and NumPy's generators when the first parameter was created
     on_write: called before a path is first added to `written`
     is_written_elsewhere: whether another rank has written this path
@@ -128,14 +128,14 @@ class Reads:
         if not os.path.isabs(name):
             self.relative.add(path)
         self.note(path)
-        if os.path.basename(path) == "config.json" and "/transformers/" in caller:  # which opens the weights beside it natively
+        if os.path.basename(path) == "config.json" and "/transformers/" in caller:  # transformers opens the weights in native code
             folder = os.path.dirname(path)
             for weights in sorted(os.path.join(folder, each) for each in os.listdir(folder) if each.endswith(".safetensors")):
                 self.relative.update([weights] if path in self.relative else [])
                 self.note(weights)
 
     def note(self, path: str) -> None:
-        """Takes the file or folder for one that the script reads."""
+        """Records that the script reads this file or folder."""
         is_setting = path.endswith(SETTINGS) and len(self.contents) < SETTINGS_MAX
         has_room = is_setting or len(self.files) - len(self.contents) < FILES_MAX
         if path in self.written or path in self.files:
@@ -156,7 +156,7 @@ class Reads:
                 self.on_write(each)
 
     def _follow_seeds(self, module: Any) -> None:
-        """Trainer seeds all generators after the script has built its model, so their later state tells nothing."""
+        """Trainer seeds all generators after the script has built its model, so their later state is no evidence."""
 
         def registers(*_: Any) -> None:
             if not self.seeds:
@@ -176,7 +176,7 @@ def stamp(path: str) -> tuple[int, int]:
 
 
 class _Watched:
-    """Stands in for a function. Like a built-in one it never becomes a method, and it is pickled by its name."""
+    """Stands in for a function. Like a built-in function it never becomes a method, and it is pickled by its name."""
 
     __module__ = "muster._before_script.muster_reads"  # under either name, so that it is never taken for the script's state
 
@@ -187,20 +187,20 @@ class _Watched:
     def __call__(self, /, *arguments: Any, **named: Any) -> Any:
         try:
             self._before(arguments, named)
-        except Exception:  # noqa: BLE001, S110  # no path, or one that the function itself will complain about
+        except Exception:  # noqa: BLE001, S110  # no path, or a path that the wrapped function will reject
             pass
         return self.__wrapped__(*arguments, **named)
 
     @property  # type: ignore[misc]
     def __class__(self) -> Any:
-        """Other wrappers ask whether the function is a built-in one."""
+        """Other wrappers ask whether the function is built in."""
         return self.__wrapped__.__class__
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.__wrapped__, name)
 
     def __reduce__(self) -> Any:
-        """Another wrapper may have taken this one's place."""
+        """Another wrapper may have replaced this wrapper."""
         is_in_place = getattr(sys.modules[self.__module__], self.__name__) is self
         return self.__name__ if is_in_place else (__import__("pydoc").locate, (f"{self.__module__}.{self.__name__}",))
 
@@ -208,7 +208,7 @@ class _Watched:
 def _watch(module: Any, name: str, before: Callable[[tuple[Any, ...], dict[str, Any]], None]) -> None:
     if hasattr(module, name):
         watched = _Watched(module, name, before)
-        for functions in (os.supports_fd, os.supports_dir_fd):  # `shutil` looks there
+        for functions in (os.supports_fd, os.supports_dir_fd):  # `shutil` consults these sets
             if module is os and watched.__wrapped__ in functions:
                 functions.add(watched)
         setattr(module, name, watched)

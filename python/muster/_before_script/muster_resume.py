@@ -1,7 +1,7 @@
 """Adds the arguments of `--resume-args` to a restarted script, with the newest whole checkpoint that every node can read.
 
-It runs before the script, so it must not import PyTorch. Files that existed when the run began belong to another run.
-A node that was there at the time has a note of them, and any other goes by the time at which a named run began.
+This module runs before the script, so it must not import PyTorch. Files that existed when the run began belong to another run.
+A node that was there at the time has a note of those files; a later node goes by the time at which the named run began.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def begin(run_folder: str, is_first_of_node: bool, connect: Callable[[], Any], f
             note_earlier(pattern, note)
         began_ns = named["beganEpochMillis"] * 1_000_000 if named else 0
         atexit.register(_look_at_exit, os.getcwd(), pattern, note, began_ns, found)
-        # The nodes of a named run may have come in different rounds, and then differ on whether this is its first start.
+        # The nodes of a named run may have joined in different rounds, and then differ on whether this is its first start.
         if wanted and (named or not is_first):
             store = connect()
             if store or not is_first:
@@ -93,7 +93,7 @@ def filled(words: list[str], file: str, pattern: str) -> list[str]:
 
 
 def _step_in(file: str, pattern: str) -> str:
-    """Without `{step}` in the pattern, the number that is called a step, or else the only one that a wildcard matches."""
+    """Without `{step}` in the pattern, the number that is called a step, or else the only number that a wildcard matches."""
     parts = _parts(file, pattern)
     wild = [(parts[index - 1][1] if index else "", text) for index, (part, text) in enumerate(parts) if part[:1] in ("*", "?", "[")]
     varying = " ".join(re.sub(r".*[^A-Za-z_=-]", "", before) + text for before, text in wild)
@@ -159,32 +159,32 @@ def offers(pattern: str, note: str, began_ns: int = 0) -> list[list[Any]]:
     saves: dict[str, list[str]] = {}
     for path in sorted(stamps, key=lambda path: (stamps[path][0], len(path), path), reverse=True):
         saves.setdefault(_name_of(path, pattern), []).append(path)
-    found: list[list[Any]] = []
-    most = max(map(len, saves.values()), default=0)
+    offered: list[list[Any]] = []
+    files_max = max(map(len, saves.values()), default=0)
     for name, paths in saves.items():
-        offer = _offer_of_ranks(name, paths) if RANK in pattern else _offer(paths, most)
+        offer = _offer_of_ranks(name, paths) if RANK in pattern else _offer(paths, files_max)
         if not isinstance(offer, str):
-            found += offer
-        elif not found:
+            offered += offer
+        elif not offered:
             _say(offer)
-        if len(found) >= OFFERS_MAX:
+        if len(offered) >= OFFERS_MAX:
             break
-    return found
+    return offered
 
 
 def _name_of(path: str, pattern: str) -> str:
-    """What the files of one save have in common."""
+    """The path with a placeholder for the rank, which is the same for all files of one save."""
     if RANK in pattern:
         return "".join(RANK if part == RANK else text for part, text in _parts(path, pattern))
     return SHARD.sub(RANK, path)
 
 
-def _offer(paths: list[str], most: int) -> list[list[Any]] | str:
-    """The files of one save with their marks, or why it does not count.
+def _offer(paths: list[str], files_max: int) -> list[list[Any]] | str:
+    """The files of one save with their marks, or the reason why the save does not count.
 
-    most: the files of the largest save, where their names tell that they belong to ranks"""
-    if len(paths) < most:
-        return f"{paths[0]} is not resumed from: its save has the files of {len(paths)} ranks, and another has {most}"
+    files_max: the number of files in the largest save, where the file names contain ranks"""
+    if len(paths) < files_max:
+        return f"{paths[0]} is not resumed from: its save has the files of {len(paths)} ranks, and another has {files_max}"
     offer = [[path, mark_of(path)] for path in paths]
     return next((_why_not(str(path)) for path, mark in offer if not mark), "") or offer
 
@@ -213,7 +213,7 @@ def mark_of(path: str) -> int:
         with open(path, "rb") as file:
             size, head = os.fstat(file.fileno()).st_size, file.read(9)
             file.seek(0)
-            if head.startswith(ZIP):  # its directory is written last
+            if head.startswith(ZIP):  # a zip file's directory is written last
                 return 1 + sum(entry.CRC for entry in zipfile.ZipFile(file).infolist() if "/.data/" not in entry.filename)
             return size if _length(file, head) == size else 0
     except (OSError, ValueError, zipfile.BadZipFile):
@@ -221,7 +221,7 @@ def mark_of(path: str) -> int:
 
 
 def _length(file: IO[bytes], head: bytes) -> int:
-    """Where the content says that it ends."""
+    """The length that the file should have according to its content."""
     if head[4:] == b"\0\0\0\0{":  # safetensors
         tensors = json.loads(file.read(int.from_bytes(file.read(8), "little")))
         return file.tell() + int(max((entry["data_offsets"][1] for name, entry in tensors.items() if name != "__metadata__"), default=0))
@@ -234,7 +234,9 @@ def _length(file: IO[bytes], head: bytes) -> int:
 
 
 def _agree(own: list[list[Any]] | None, store: Any) -> str:
-    """Rank 0 chooses among what all nodes offer."""
+    """Rank 0 chooses the newest checkpoint that all nodes offer.
+
+    own: this node's offers; None unless this is the first rank of its node"""
     if store is None:
         _fail("--resume-args needs the agent's store; run with --store agent", NEVER_RESTART)
     with contextlib.closing(store):

@@ -1,7 +1,7 @@
 """A client of the agent's store that speaks the protocol itself, and so works before a script has imported PyTorch.
 
-PyTorch's client also has no time limit on a reply, prints a C++ stack when the store has closed, and is not free for another
-thread while the script waits in it.
+PyTorch's client also has no time limit on a reply, prints a C++ stack when the store has closed, and blocks other
+threads while the script waits in it.
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ MAGIC = (0x3C85F7CE).to_bytes(4, "little")
 
 
 class StoreConnection:
-    """For one thread at a time. Every method can raise `OSError`.
+    """Not thread-safe. Every method can raise `OSError`.
 
-    prefix: of the keys of this generation
+    prefix: the prefix of this generation's keys
     """
 
     def __init__(self, host: str, port: int, prefix: str) -> None:
@@ -37,7 +37,7 @@ class StoreConnection:
         self._socket.sendall(SET + self._key(key) + _int64(len(value)) + value)
 
     def get(self, key: str, seconds: float = 0) -> bytes:
-        """Empty if the key has no value after so long."""
+        """Empty if the key has no value after `seconds`."""
         end, pause = time.monotonic() + seconds, POLL_SECONDS_MIN
         while True:
             self._socket.sendall(GET + self._key(key))
@@ -48,7 +48,7 @@ class StoreConnection:
             pause = min(pause * 1.2, POLL_SECONDS_MAX)
 
     def close(self) -> None:
-        """The values stay."""
+        """The store keeps the values."""
         self._socket.close()
 
     def _key(self, name: str) -> bytes:
@@ -74,7 +74,7 @@ def _int64(number: int) -> bytes:
 
 def of_unmanaged_rank() -> StoreConnection | None:
     """None if the script serves the store."""
-    of = os.environ
-    if of.get("TORCHELASTIC_USE_AGENT_STORE") != "True":
+    environment = os.environ
+    if environment.get("TORCHELASTIC_USE_AGENT_STORE") != "True":
         return None
-    return StoreConnection(of["MASTER_ADDR"], int(of["MASTER_PORT"]), of["MUSTER_GENERATION"])
+    return StoreConnection(environment["MASTER_ADDR"], int(environment["MASTER_PORT"]), environment["MUSTER_GENERATION"])

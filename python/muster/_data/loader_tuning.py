@@ -1,5 +1,5 @@
-"""Processes that load data for a rank, where it is seen to wait for it: what `muster run --auto` changes of a
-script while it trains. The batches and their order stay, and so do all random numbers."""
+"""Starts DataLoader workers for a rank that waits for its data. `muster run --auto` makes this change while the
+script trains. The batches and their order stay, and so do all random numbers."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from .micro_batch_search import ms
 from .run_view import RunView
 
 VARIABLE = "MUSTER_AUTO"
-WORTH = 0.1  # share of a step that is waited: for less no process is started
-GAIN = 0.98  # of what a step took before: else the change did not pay
-MOST = 8
-SETTLES = 5  # steps after a change that say little
-STEPS = 30  # that are looked at, at least, and for so long:
+WAITED_SHARE_MIN = 0.1  # of a step; for a shorter wait no loader worker is started
+GAIN = 0.98  # a change stays only if a step then takes at most this share of its former time
+WORKERS_MAX = 8
+SETTLES = 5  # steps after a change that are not measured
+STEPS = 30  # a measurement covers at least this many steps, and at least SECONDS
 SECONDS = 2.0
 
 
@@ -34,40 +34,40 @@ class Seen(NamedTuple):
 
     whole: float
     waited: float  # for data
-    worked: float  # of that, processor time
+    worked: float  # CPU time within that wait
 
 
 class Judge:
-    """Decides how many processes load, by what steps take."""
+    """Chooses the number of loader workers from the step times."""
 
     def __init__(self, cores: int = 0) -> None:
-        """cores: of this host, that no rank needs"""
+        """cores: the cores of this host that no rank needs"""
         self.cores = cores
         self._before: Seen | None = None  # while a change is judged
         self.done = False
 
     def count(self, seen: Seen) -> tuple[int, str] | None:
-        """The number from now on, and why; None: it stays."""
+        """Returns the new number of loader workers and the reason; None if the number stays."""
         before, self._before = self._before, None
         if before:
             self.done = True
             if seen.whole <= GAIN * before.whole:
                 return None
             return 0, f"returning to DataLoader num_workers=0: a step took {ms(seen.whole)} ms, and {ms(before.whole)} ms before"
-        if seen.waited < WORTH * seen.whole:
+        if seen.waited < WAITED_SHARE_MIN * seen.whole:
             return None
-        needed = math.ceil(seen.waited / max(seen.whole - seen.waited, seen.whole / MOST))
-        computes = seen.worked > seen.waited / 2  # then it takes a core
-        count = min(needed, MOST, self.cores if computes else MOST)
+        needed = math.ceil(seen.waited / max(seen.whole - seen.waited, seen.whole / WORKERS_MAX))
+        computes = seen.worked > seen.waited / 2  # then each loader worker takes a core
+        count = min(needed, WORKERS_MAX, self.cores if computes else WORKERS_MAX)
         if count < 1:
             return None
         self._before = seen
-        told = f"a step waited for data for {ms(seen.waited)} of its {ms(seen.whole)} ms"
-        return count, f"raising DataLoader num_workers from 0 to {count}: {told}"
+        reason = f"a step waited for data for {ms(seen.waited)} of its {ms(seen.whole)} ms"
+        return count, f"raising DataLoader num_workers from 0 to {count}: {reason}"
 
 
-def drawn() -> list[Any]:
-    """Where the random numbers of this process are."""
+def generator_states() -> list[Any]:
+    """The states of this process's random number generators."""
     numpy = sys.modules.get("numpy")
     states: list[Any] = [torch.get_rng_state().tolist(), random.getstate()]
     return states + ([str(numpy.random.get_state())] if numpy else [])
@@ -83,11 +83,11 @@ class Feeding:
         self.count = 0
 
     def batches(self, loader: DataLoader[Any]) -> Iterator[Any]:
-        """With as many processes as load now."""
+        """Returns an iterator with the current number of loader workers."""
         was = loader.multiprocessing_context, loader.num_workers, loader.prefetch_factor
         if self.count:
             loader.num_workers, loader.prefetch_factor = self.count, 2
-            loader.multiprocessing_context = "fork"  # any other worker would run the script, which does not expect workers
+            loader.multiprocessing_context = "fork"  # another start method would run the script, which does not expect workers
         try:
             with warnings.catch_warnings():
                 warnings.simplefilter("ignore")  # more processes than cores: they wait for a disk
@@ -104,7 +104,7 @@ class Feed:
         self._loader = loader
         self._run = run
         self._batches = feeding.batches(loader)
-        self._next: int | None = None  # step of the next batch; None: that of the run
+        self._next: int | None = None  # step of the next batch; None: the run's step
         self._changed = False
         self._begin()
 
@@ -122,7 +122,7 @@ class Feed:
             self._change()
         self._next += 1
         micro = self._run.micro
-        if micro and micro.tries:  # steps take now longer, now shorter
+        if micro and micro.tries:  # step times vary while micro-batch sizes are tried
             self._begin()
             return next(self._batches)
         return next(self._batches) if self._feeding.judge.done else self._watched()
@@ -138,11 +138,11 @@ class Feed:
 
     def _watched(self) -> Any:
         looks = self._feeding.count == 0 and self._steps < 0
-        before = drawn() if looks else None
+        before = generator_states() if looks else None
         began, worked = time.perf_counter(), time.thread_time()
         batch = next(self._batches)
         now, worked = time.perf_counter(), time.thread_time() - worked
-        if looks and drawn() != before:
+        if looks and generator_states() != before:
             self._feeding.judge.done = True  # other processes would draw other numbers
             return batch
         self._steps += 1
@@ -166,7 +166,7 @@ class Feed:
 
 
 def begin() -> None:
-    """From now on this process looks after its loaders, if the run is one that tunes itself."""
+    """From now on this process tunes its loaders, if the run has `--auto`."""
     plain = DataLoader.__iter__
     if not os.environ.get(VARIABLE) or getattr(plain, "feeds", False):
         return
@@ -175,7 +175,7 @@ def begin() -> None:
     def feed(loader: DataLoader[Any]) -> Any:
         samples = loader.batch_sampler
         if loader.num_workers or not isinstance(samples, Samples):
-            return plain(loader)  # its user says who loads
+            return plain(loader)  # the script's own setting applies
         feeding.judge.cores = len(os.sched_getaffinity(0)) - samples.run.world_size
         return Feed(feeding, loader, samples.run)
 

@@ -1,7 +1,7 @@
 """The CUDA graphs that this process has captured.
 
 A graph keeps the communicators and the addresses that it was captured with, so its process cannot enter another group. Its
-replays also pass PyTorch's Python side by, so nothing counts their collectives or sees their updates.
+replays also bypass PyTorch's Python code, so nothing counts their collectives or sees their updates.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ CAPTURE_ERRORS = ("stream is capturing", "during capture", "capturing stream", "
 
 class Graphs:
     """were_captured: by this process, at any time
-    have_collectives: a graph may hold some
+    have_collectives: a graph may contain collectives
     """
 
     def __init__(self) -> None:
@@ -60,7 +60,7 @@ class Graphs:
         self._communicating.clear()
 
     def have_failed_with(self, error: BaseException) -> bool:
-        """Whether it is CUDA's refusal of a call during a capture, such as a wait for the GPU."""
+        """Whether the error is CUDA's refusal of a call during a capture, such as a wait for the GPU."""
         return self.were_captured and any(sign in str(error).lower() for sign in CAPTURE_ERRORS)
 
 

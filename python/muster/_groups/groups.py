@@ -1,5 +1,5 @@
-"""PyTorch process groups that can be left: the one of a generation is taken down while its peers are
-dead or silent, and the next is made in the same process."""
+"""PyTorch process groups that can be left: a generation's group is taken down while peers are
+dead or silent, and the next group is made in the same process."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ LOOK_SECONDS = 0.05
 
 
 class ProcessGroup:
-    """The default group of one generation, and all that a script makes beside it: sub-groups, meshes.
+    """The default group of one generation, with the subgroups and meshes that the script adds.
 
     folder: shared by the ranks of this host
     """
@@ -42,18 +42,18 @@ class ProcessGroup:
         self._joins = 0  # a script may destroy its group and make another
 
     def store(self, connect: Callable[..., Any] = store_client.connect) -> Any:
-        """Where the ranks meet, also before they join."""
+        """The store at which the ranks meet; available before they join too."""
         if self._store is None:
             self._store = connect(self.form, self._sockets)
         return self._store
 
     @property
     def store_endpoint(self) -> Any:
-        """Its host and port, once it has been reached."""
+        """The store's host and port, once the store has been reached."""
         return self._sockets.store
 
     def join(self, connect: Callable[..., Any] = store_client.connect, backend: str | None = None, **options: Any) -> None:
-        """Makes it; an error when it is cut meanwhile.
+        """Makes the default group. Raises an error if the group is cut meanwhile.
 
         connect: returns the store at which the ranks meet
         options: of `init_process_group`"""
@@ -79,7 +79,7 @@ class ProcessGroup:
         return self._left.is_set()
 
     def fails(self) -> bool:
-        """Waits until it ends, and returns True, or until the step thread has unwound; any thread."""
+        """Waits until the group ends (True) or the step thread has unwound (False); any thread."""
         while not self._unwound.wait(LOOK_SECONDS):
             with self._cutting:
                 if not self._unwound.is_set() and self.life.ended():
@@ -99,7 +99,7 @@ class ProcessGroup:
             seconds = LOOK_SECONDS
 
     def cut(self) -> None:
-        """Makes every wait for a peer in one of its groups fail now; any thread."""
+        """Makes every wait for a peer in this generation's groups fail now; any thread."""
         self.life.end("the group has ended")
         self._sockets.cut()
         if self._was_cut:  # and a thread is still in the group
@@ -108,7 +108,7 @@ class ProcessGroup:
         self._aborts.start(nccl2.interrupt)
 
     def leave(self) -> None:
-        """After the step thread has unwound."""
+        """Takes the group down, after the step thread has unwound."""
         with self._cutting:
             self._unwound.set()
         groups = _groups()
@@ -136,8 +136,8 @@ class ProcessGroup:
 
 
 def _destroy(aborted: bool) -> None:
-    """ProcessGroupNCCL's orderly shutdown would flush communicators, which aborted ones do not allow. ProcessGroupNCCL2
-    needs it, since it keeps the tensors of aborted operations until then."""
+    """ProcessGroupNCCL's orderly shutdown would flush communicators, which is not allowed after an abort. ProcessGroupNCCL2
+    needs that shutdown, since it keeps the tensors of aborted operations until then."""
     abort = getattr(dist.distributed_c10d, "_abort_process_group", None)
     if aborted and all(map(nccl2.is_nccl2, nccl.backends())):
         with nccl2.without_warnings():
@@ -149,20 +149,20 @@ def _destroy(aborted: bool) -> None:
 
 
 def _drain() -> None:
-    """Work of the group that has ended must not write into tensors during the next. A rank whose own kernel never ends
-    stays here, and is found."""
+    """Work of the group that has ended must not write into tensors during the next group. A rank whose own kernel never ends
+    stays here until hang detection finds it."""
     if torch.cuda.is_initialized():
         torch.cuda.synchronize()
 
 
 def _groups() -> list[Any]:
-    """All that there are, each behind what it is made of."""
+    """The backends of all groups, followed by the groups."""
     groups = nccl.groups()
     return [backend for group in groups for backend in backends_of(group)] + groups
 
 
 def backends_of(group: Any) -> Iterator[Any]:
-    """From PyTorch 2 on they have the threads."""
+    """From PyTorch 2 on, the backends own the threads."""
     backend_for = getattr(group, "get_backend", None) or getattr(group, "_get_backend", None)
     for device in ("cpu", "cuda"):
         with contextlib.suppress(RuntimeError):  # there is none for GPUs, say
@@ -171,8 +171,8 @@ def backends_of(group: Any) -> Iterator[Any]:
 
 
 def forget_groups() -> None:
-    """Ranks name their groups by how many they have made, also where that failed halfway; those of a
-    new process have made none."""
+    """Ranks name their groups by how many they have made, including those that failed halfway. A new process has
+    made none, so the count is reset."""
     world: Any = getattr(dist.distributed_c10d, "_world", None)
     if hasattr(world, "group_count"):
         world.group_count = 0
@@ -181,9 +181,9 @@ def forget_groups() -> None:
 
 
 def forget_meshes() -> None:
-    """Before this process enters a group with another rank than it has had. What PyTorch has found
-    out for a tensor on a mesh tells where this rank was in it, and is taken to hold for every equal
-    mesh: a part would be taken for another one."""
+    """Called before this process enters a group with a different rank. PyTorch's cached results for a
+    tensor on a mesh contain this rank's former coordinates, and are reused for every equal mesh, so one
+    shard would be mistaken for another."""
     if "torch.distributed.tensor" not in sys.modules:
         return
     from torch.distributed.tensor import _redistribute, debug

@@ -9,17 +9,17 @@ import torch
 from .._agent.stacks import Frame, WatchedThread
 from .._agent.watch import WAITS
 
-LEAVES = "/muster/_groups/groups.py"  # and waits for the threads of the group
+LEAVES = "/muster/_groups/groups.py"  # leaving a group waits for its threads
 PATIENCE_SECONDS = 5.0
 ABORTS = "/muster/_agent/nccl.py"
 GPU_PATIENCE_SECONDS = 20.0  # aborting many communicators takes seconds
 
 
 class StuckWatch:
-    """When a connection ends, gloo tells those who wait for it, but for one that has just begun to send: it
-    waits for as long as the group allows, half an hour. Nothing that PyTorch offers ends that.
+    """When a connection ends, gloo wakes the threads that wait for it, except a thread that has just begun to send. That
+    thread waits for the group's timeout, half an hour, and no call of PyTorch ends the wait.
 
-    Seen as stuck is a thread that has slept at one place within PyTorch, or as it leaves, for some seconds.
+    A thread counts as stuck once it has slept for some seconds at one place within PyTorch, or while leaving the group.
     """
 
     def __init__(self, thread_id: int, native_id: int) -> None:
@@ -40,7 +40,7 @@ class StuckWatch:
 
 
 class GpuStuckWatch:
-    """The same for NCCL: an abort that does not return, a communicator that is being set up where `connecting` does not
+    """As `StuckWatch`, for NCCL: an abort that does not return, a communicator that is being set up where `connecting` does not
     reach, or a kernel that never ends. CUDA and NCCL spin while they wait, so only the thread's place counts."""
 
     def __init__(self, thread_id: int, native_id: int, device: torch.device) -> None:
@@ -60,7 +60,7 @@ class GpuStuckWatch:
         return time.monotonic() - self._since > GPU_PATIENCE_SECONDS and (_in_group(frame) or self.gpu_is_busy())
 
     def gpu_is_busy(self) -> bool:
-        """Or has failed."""
+        """A GPU that has failed counts as busy."""
         try:
             return not torch.cuda.default_stream(self._device).query()
         except RuntimeError:

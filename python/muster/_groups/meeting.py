@@ -19,11 +19,11 @@ KEYS = ("numbers", "count", "result")
 
 
 class Meeting:
-    """All ranks call it together."""
+    """All ranks call `highest` together."""
 
     def __init__(self) -> None:
         self._prefix = ""
-        self._round = 0
+        self._meetings = 0
 
     def highest(self, numbers: Sequence[int]) -> list[int]:
         """The maximum at each position. The first call is a collective in any case."""
@@ -33,18 +33,18 @@ class Meeting:
         if there().type != "cuda" or not hasattr(group, "get_group_store"):
             return highest(numbers)
         if not self._prefix:  # an earlier process of this rank's command may have used the same store
-            token, *found = highest([secrets.randbits(62), *numbers])
+            token, *maxima = highest([secrets.randbits(62), *numbers])
             self._prefix = f"muster/meeting/{token:x}"
-            return found
+            return maxima
         return self._at(group.get_group_store(), numbers)
 
     def _at(self, store: Any, numbers: Sequence[int]) -> list[int]:
-        self._round += 1
-        row, (told, count, result) = struct.Struct(f"<{len(numbers)}q"), self._keys(self._round)
-        store.append(told, row.pack(*numbers))
-        if store.add(count, 1) == dist.get_world_size():  # the last rank has seen all others leave the former round
-            store.set(result, row.pack(*map(max, zip(*row.iter_unpack(store.get(told))))))
-            for key in self._keys(self._round - 1):
+        self._meetings += 1
+        row, (offers, count, result) = struct.Struct(f"<{len(numbers)}q"), self._keys(self._meetings)
+        store.append(offers, row.pack(*numbers))
+        if store.add(count, 1) == dist.get_world_size():  # the last rank has seen all others leave the former meeting
+            store.set(result, row.pack(*map(max, zip(*row.iter_unpack(store.get(offers))))))
+            for key in self._keys(self._meetings - 1):
                 store.delete_key(key)
         return list(row.unpack(store.get(result)))
 

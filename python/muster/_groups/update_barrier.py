@@ -1,4 +1,4 @@
-"""Ranks that hold parts of one state, or are on several hosts, update all of them or none, also when a
+"""When ranks hold shards of one state, or are on several hosts, all of them update or none does, even if a
 peer dies in between."""
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ DECISION = struct.Struct("<q?")  # newest step, and whether it is updated
 BARRIER_OFFSET = 16  # after the decision
 DOUBT_SECONDS = 0.5
 RETRY_SECONDS = 0.001
-DECIDING, VOTING = 0, 1  # the bytes of the file that are locked for these
+DECIDING, VOTING = 0, 1  # the bytes of the file that are locked for deciding and for voting
 
 
 class Agreement:
-    """Before its first update of a step a rank waits until all have their gradients. A rank that loses a peer while it
+    """Before its first update of a step a rank waits until all ranks have their gradients. A rank that loses a peer while it
     waits cannot know whether the others have passed; so the first rank of a host to continue, or to give up, decides for
-    the whole host. Once one rank has passed, the gradients of all are complete.
+    the whole host. Once one rank has passed, the gradients of all ranks are complete.
 
     local_ranks: the world size, if all ranks are on this host
     asked: the newest step that other ranks may have updated because this rank asked for it
@@ -63,7 +63,7 @@ class Agreement:
             self.goes_on()
 
     def votes(self, step: int) -> None:
-        """Instead of `reach`, ahead of a ballot. This rank's GPU may update from now on, before the host knows of it."""
+        """Called instead of `reach`, ahead of a ballot. This rank's GPU may update from now on, before the host knows of the update."""
         self._asked_before, self.asked, self._is_voting = self.asked, step, True
         fcntl.lockf(self._file, fcntl.LOCK_SH, 1, VOTING)
 
@@ -80,9 +80,9 @@ class Agreement:
             raise RuntimeError(f"connection closed by peer: another rank has rolled back step {self.asked}")
 
     def goes_on_anyway(self) -> bool:
-        """A peer was lost during the agreement. Returns whether another rank of this host has seen it succeed."""
+        """A peer was lost during the agreement. Returns whether another rank of this host has seen the agreement succeed."""
         self._has_voted()
-        self._agent.wait_for_end(self._generation, DOUBT_SECONDS)  # others are quicker to go on
+        self._agent.wait_for_end(self._generation, DOUBT_SECONDS)  # lets the ranks that have passed decide first
         deadline = time.monotonic() + DOUBT_SECONDS  # a blocking lock would wait for a rank that hangs
         while self._others_vote() and time.monotonic() < deadline:
             time.sleep(RETRY_SECONDS)
@@ -106,9 +106,9 @@ class Agreement:
         also when data loaders that it has forked live on."""
         fcntl.lockf(self._file, fcntl.LOCK_EX, 1, DECIDING)
         try:
-            told = os.pread(self._file, DECISION.size, 0)
-            newest, decision = DECISION.unpack(told) if told else (0, False)
-            if newest >= step:  # a rank at a later step has updated in this one
+            stored = os.pread(self._file, DECISION.size, 0)
+            newest, decision = DECISION.unpack(stored) if stored else (0, False)
+            if newest >= step:  # a rank at a later step has updated in this step
                 return bool(decision) or newest > step
             os.pwrite(self._file, DECISION.pack(step, updates), 0)
             return updates
@@ -116,7 +116,7 @@ class Agreement:
             fcntl.lockf(self._file, fcntl.LOCK_UN, 1, DECIDING)
 
     def close(self) -> None:
-        """With the group."""
+        """Called when the group ends."""
         os.close(self._file)
         if os.path.exists(self._path):
             try:

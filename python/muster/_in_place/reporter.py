@@ -1,4 +1,4 @@
-"""What a rank tells its agent about its steps."""
+"""A rank's reports to its agent about its steps."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from .reported_loss import ReportedLoss
 
 
 class Reporter:
-    """Without an agent it tells nothing.
+    """Reports nothing without an agent.
 
-    samples: whose use is written down for each step
+    samples: the script's `Samples`, whose use is logged for each step
     """
 
     def __init__(self, run: RunView, agent: Agent) -> None:
@@ -35,7 +35,7 @@ class Reporter:
         recorder.begin()
 
     def rehearses(self, saved: Callable[[], int]) -> None:
-        """After a commit.
+        """Describes a committed step for `muster check --rehearse`.
 
         saved: as for `recorder.stepped`"""
         if recorder.is_on():
@@ -53,7 +53,7 @@ class Reporter:
             self._agent.page.phase(phase)
 
     def milestone(self, kind: str) -> None:
-        """Once for each kind."""
+        """Reports each kind of milestone once."""
         if self._agent and kind not in self._reached:
             self._agent.link.send(kind, generation=self._run.generation, step=self._run.step)
         self._reached.add(kind)
@@ -66,7 +66,7 @@ class Reporter:
         agent.page.phase(Phase.COMPUTING)
 
     def committed(self, units: float) -> None:
-        """Until a late loss arrives, the control page shows the one before."""
+        """Until a late loss arrives, the control page shows the previous loss."""
         run, agent, is_late = self._run, self._agent, self.loss.is_late()
         step, step_ns, loss, watch = run.step, run.step_ns, self.loss.known, run.skipping.committed()
         self._redone.committed(step, None if is_late else loss)
@@ -90,9 +90,9 @@ class Reporter:
 
     def _judge_loss(self, step: int, loss: float | None, watch: Callable[[float], None] | None) -> None:
         run = self._run
-        told = self._losses.after(step, loss) if run.rank == 0 else None
-        if told:
-            self._agent.link.send("lossNotFinite", generation=run.generation, **told)
+        not_finite = self._losses.after(step, loss) if run.rank == 0 else None
+        if not_finite:
+            self._agent.link.send("lossNotFinite", generation=run.generation, **not_finite)
         run.gradients.reported(step, loss)
         if watch and loss is not None:
             watch(loss)

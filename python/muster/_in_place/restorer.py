@@ -25,23 +25,23 @@ from .._state.notes import Notes
 from .._state.rankstate import RankState
 from .._tensors.memory import has_size, size_of
 
-LOOKS_UNTIL = 1024  # steps; ranks that hold the same show it sooner
+LOOKS_UNTIL = 1024  # the last step at which shards are compared; ranks with the same shard show that sooner
 COMPARED_BYTES_MIN = 32 << 20  # a smaller model is sent as quickly as it is compared
 
 
 class Restorer:
-    """All ranks call its methods together. Those that restore raise `Unreadable` if the state cannot be had.
+    """All ranks call its methods together. The methods that restore raise `Unreadable` if the state does not arrive.
 
     in_parts: the ranks hold shards of one state
     """
 
     def __init__(self, run: RunView, agent: Agent, saver: Any, in_parts: bool) -> None:
         self._run, self._agent, self._saver, self._in_parts = run, agent, saver, in_parts
-        self._parts: list[int] | None = None  # numbers of those that the ranks hold, as they were told
+        self._parts: list[int] | None = None  # by rank, the number of its shard, as last reported
         self._numbering = replicas.Numbering()
 
     def prepare(self, former: Any, own: RankState | None) -> None:
-        """Brings what this process holds to the point from which all ranks continue."""
+        """Brings the state in this process to the point from which all ranks continue."""
         run = self._run
         held = former.state if former and former.holds(run.step) else None
         if held and run.step:
@@ -52,7 +52,7 @@ class Restorer:
             former._undo_tail()
 
     def restore(self, former: Any, own: Collection[str], large: LargeValues | None) -> list[Any]:
-        """Restores what the ranks share. Returns the records of ranks in the snapshot that this rank has read."""
+        """Restores the shared state. Returns the records of ranks in the snapshot that this rank has read."""
         run, state, saved = self._run, self._run.state, []
         holds = bool(former and former.holds(run.step))
         if run.step:
@@ -82,7 +82,7 @@ class Restorer:
         return saved
 
     def _spread_initial(self, former: Any, own: Collection[str]) -> None:
-        """From rank 0, unless its model has outlived the training function and was trained."""
+        """Broadcasts the initial state from rank 0, unless its model has outlived the training function and was trained."""
         run = self._run
         trained = run.state.trained()
         kept = gather(initial_values.are_kept(trained))
@@ -92,7 +92,7 @@ class Restorer:
         if run.rank != source:
             initial_values.lose(trained)
             if former:
-                former._discard()  # it shares the tensors that are overwritten
+                former._discard()  # the former run shares the tensors that are overwritten
         without = [*own, *run.state.plain, *self._equal_models()]
         buffers = [(each, each.clone()) for each in self._own_buffers(without)] if run.rank != source else []
         run.state.spread(source, run.rank == source, without)
@@ -113,7 +113,7 @@ class Restorer:
         return set() if differ([fingerprint(marks)])[0] else set(marks)
 
     def _recall(self, large: LargeValues | None) -> list[Any]:
-        """No rank holds the state any more: the source reads it for all."""
+        """No rank holds the state any more: the source rank reads the snapshot for all ranks."""
         run = self._run
         if run.form["sourceRank"] not in (run.rank, -1):
             return []
@@ -126,7 +126,7 @@ class Restorer:
         return saved
 
     def _complete(self, former: Any) -> None:
-        """Each rank has its shard, or gets it from one that holds the same."""
+        """Each rank has its shard, or gets it from a rank that holds the same shard."""
         run = self._run
         if run.step == 0:
             return
@@ -188,9 +188,9 @@ def _fingerprint(model: torch.nn.Module) -> bytes:
     if not is_plain or sum(map(size_of, state.values())) < COMPARED_BYTES_MIN:
         return b""
     sums = [(key, each.shape, each.dtype, digests.checksum(each)) for key, each in state.items()]
-    known = [(*kind, int(total)) for *kind, total in sums if total is not None]
-    return fingerprint(known) if len(known) == len(sums) else b""
+    summed = [(*kind, int(total)) for *kind, total in sums if total is not None]
+    return fingerprint(summed) if len(summed) == len(sums) else b""
 
 
 class Unreadable(Exception):
-    """A snapshot or another rank's shard did not arrive. Unlike after a `LostError`, what this process holds is still good."""
+    """A snapshot or another rank's shard did not arrive. Unlike after a `LostError`, the state in this process is still valid."""

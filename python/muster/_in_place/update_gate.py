@@ -1,4 +1,4 @@
-"""What must hold on a rank before it updates and before it commits, so that the others can do without it."""
+"""The conditions that a rank meets before it updates and before it commits, so that the other ranks can continue if it dies."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ from .read_ahead import ReadAhead
 class UpdateGate:
     """in_parts: the ranks hold shards of one state
 
-    read_ahead: an adapter that has asked to `agree_on_updates` may set it, on all ranks
+    read_ahead: an adapter that has asked to `agree_on_updates` may set this attribute, on all ranks
     """
 
     def __init__(self, run: RunView, agent: Agent, saver: Any, in_parts: bool) -> None:
         self._run, self._agent, self._saver = run, agent, saver
-        self._spans_hosts = bool(agent and len(run.form.get("hosts") or []) > 1)  # only an agreement tells what a silent host holds
+        self._spans_hosts = bool(agent and len(run.form.get("hosts") or []) > 1)  # only an agreement shows which step a silent host holds
         self._agreement = self._new_agreement() if in_parts or self._spans_hosts else None
         self._communicates_late = False  # after a step's first update began: ZeRO's broadcast, another optimizer's gradients
         self._has_agreed = False  # in this group, so NCCL has connected to all peers
@@ -65,7 +65,7 @@ class UpdateGate:
                 self._hooks += [p.register_hook(hook) for p in trained[:1] if p.is_leaf]
 
     def _in_backward(self) -> None:
-        """A pass that only accumulates needs no record, because the others wait for a later one."""
+        """A pass that only accumulates needs no record, because the other ranks wait for a later pass."""
         accumulates = ddp.all_accumulate()
         if not (accumulates and self._has_reduced):
             self._has_reduced = not accumulates
@@ -80,8 +80,8 @@ class UpdateGate:
             run.own.note(backward, self.read_ahead and self.read_ahead.contents)
 
     def agree(self, updates: bool, is_skippable: bool = False) -> Condition | None:
-        """Called by all ranks before the first update of a step, or at its commit if it has none. Returns when this rank may update,
-        or at once with the condition under which its GPU may.
+        """Called by all ranks before the first update of a step, or at the commit of a step without an update. Returns when this
+        rank may update, or at once with the condition under which its GPU may.
 
         is_skippable: the update can be queued at once, because the GPU can skip it"""
         run = self._run
@@ -139,7 +139,7 @@ class UpdateGate:
             own.mirror()
 
     def _veto(self) -> torch.Tensor | None:
-        """A boolean on the GPU that is true if the host might refuse the update. None if the host has to look in any case."""
+        """A boolean on the GPU that is true if the host might refuse the update. None if the host has to decide in any case."""
         run = self._run
         is_ordinary = self._has_agreed and run._in_step and not (run.gradients.communicates() or run.skipping.communicates())
         aborted = completion.aborted_on_gpu() if is_ordinary else None

@@ -1,8 +1,8 @@
 """Measures the time that Muster takes from training, and paces the checks to fit `--overhead-budget`.
 
 Bookkeeping keeps a recovery exact, so it runs in every step whatever it costs. The agent paces the snapshots. The checks divide
-what these two leave. Unless the state is sharded, a third of the budget is kept for what a rank cannot time: Muster's other
-processes, and the caches that its code displaces.
+the remaining budget. Unless the state is sharded, a third of the budget is kept for costs that a rank cannot time: Muster's other
+processes, and the caches that Muster's code displaces.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 
 DEFAULT = 0.01
 BESIDE_SNAPSHOTS, BESIDE_SHARDED_SNAPSHOTS = 0.35, 0.2  # of the budget
-CHECKS_MIN = 0.4  # of that, also if bookkeeping takes all of it
+CHECKS_MIN = 0.4  # the checks' part of that share, even if bookkeeping takes the whole share
 RECENT_STEPS = 8
 DEVICE_BYTES_PER_NS = 1000  # that a GPU is assumed to read; timing its kernels would wait for them
 
@@ -32,7 +32,7 @@ class Budget:
     spent_ns: by account
     step_ns: the median of the recent steps, so that a pause or an evaluation pays for no checks
     trained_ns: advances by `step_ns` in each step
-    sampler_ns: the CPU time of the thread that samples the steps. It holds the interpreter meanwhile, so this counts as bookkeeping
+    sampler_ns: the CPU time of the thread that samples the steps. That thread holds the GIL, so its time counts as bookkeeping
     """
 
     def __init__(self, now_ns: Callable[[], int] = time.monotonic_ns) -> None:
@@ -46,7 +46,7 @@ class Budget:
         self._fraction = fraction * (BESIDE_SHARDED_SNAPSHOTS if is_sharded else BESIDE_SNAPSHOTS)
         self._steps_ns: collections.deque[int] = collections.deque(maxlen=RECENT_STEPS)
         self._bookkeeping_ns: collections.deque[int] = collections.deque(maxlen=RECENT_STEPS)
-        self._wait_ns = sys.maxsize  # the shortest of `awaiting_peers`
+        self._wait_ns = sys.maxsize  # the shortest wait in `awaiting_peers`
         self._at_commit: tuple[int, int] | None = None
 
     def switch(self, account: int) -> int:
@@ -58,7 +58,7 @@ class Budget:
 
     @contextlib.contextmanager
     def awaiting_peers(self) -> Iterator[None]:
-        """Around the wait for a small collective. Only its shortest time is its cost, and the rest is another rank's own work."""
+        """Encloses the wait for a small collective. Only the shortest wait is charged; any longer wait is another rank's own work."""
         former, began_ns = self.switch(TRAINING), self._since_ns
         try:
             yield
@@ -74,7 +74,7 @@ class Budget:
         self.spent_ns[CHECKS] += size_bytes // DEVICE_BYTES_PER_NS
 
     def checks_ns(self) -> int:
-        """All that the checks have taken until now. The difference between two calls is the cost of one."""
+        """The time that the checks have taken so far. The difference between two calls is the cost of one check."""
         self.switch(self._account)
         return self.spent_ns[CHECKS]
 
@@ -98,7 +98,7 @@ class Budget:
     def due_ns(self, cost_ns: float, share: float) -> float:
         """The `trained_ns` at which a check that has just run may run again.
 
-        share: this check's, of `for_checks`"""
+        share: this check's share of `for_checks`"""
         return self.trained_ns + cost_ns / (share * self.for_checks())
 
     def stride(self, cost_ns: float, share: float) -> int:
@@ -114,7 +114,7 @@ budget = Budget()
 
 
 def charged(account: int) -> Callable[[F], F]:
-    """For a function of the step. A wait for the script's own GPU work is charged to `TRAINING`."""
+    """Charges a function of the step to an account. A wait for the script's own GPU work is charged to `TRAINING`."""
 
     def decorate(function: F) -> F:
         @functools.wraps(function)

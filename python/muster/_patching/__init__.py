@@ -16,10 +16,10 @@ HEAP_TYPE = 1 << 9  # in the flags of a class
 
 
 class Patches(contextlib.ExitStack):
-    """Replaced attributes of modules, classes or objects. They are undone when it is closed or left, and last if it never is.
+    """Replaced attributes of modules, classes or objects. `close` or the end of a `with` block restores them; otherwise they last.
 
     when: wrappers call the plain function while this returns false
-    active: until it is closed. A script may have copied a wrapper with `from … import`, which then calls the plain function
+    active: true until the patches are closed. A script may have copied a wrapper with `from … import`, which then calls the plain function
     """
 
     def __init__(self, when: Callable[[], bool] | None = None) -> None:
@@ -32,7 +32,7 @@ class Patches(contextlib.ExitStack):
         return super().__exit__(kind, error, trace)
 
     def keep(self, owner: Any, name: str) -> None:
-        """Puts the attribute back, also if other code changes it."""
+        """Puts the attribute back at the end, even if other code changes it."""
         self.callback(_assign, owner, name, vars(owner).get(name, ABSENT))
 
     def set(self, owner: Any, name: str, value: Any) -> None:
@@ -86,7 +86,7 @@ def _unwrap(owner: Any, name: str, wrapper: Any, former: Any) -> None:
 
 
 def _assign(owner: Any, name: str, value: Any) -> None:
-    """Past the owner's `__setattr__` and its properties."""
+    """Bypasses the owner's `__setattr__` and its properties."""
     if value is ABSENT and name not in vars(owner):
         return
     if isinstance(owner, type) and not owner.__flags__ & HEAP_TYPE:  # Python refuses `setattr` on a class that is written in C

@@ -1,4 +1,4 @@
-"""What the ranks learn about the user's wishes for this start, and what they add to the run's history."""
+"""Reads the user's choices for this start, and adds changes to the run's history."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ CHANGED = "changed"  # as in the Java class Anomaly
 
 
 def tell(text: str, step: int) -> None:
-    """Called by one rank. Shows what differs from the time before this step, and records it."""
+    """Called by one rank. Shows and records a change that applies from this step on."""
     run_note.tell("anomaly", kind=CHANGED, text=text, step=step, soundStep=step, ranks=[], evidence={})
 
 

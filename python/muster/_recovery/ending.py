@@ -1,4 +1,4 @@
-"""The ends of a run that only its ranks can recognize. An exit code cannot tell them, since the script may use any."""
+"""The ends of a run that only its ranks can recognize. An exit code cannot signal them, since the script may use any code."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ REFUSED, PLANNED_EXIT = "refused", "planned-exit"  # as in the Java class Anomal
 
 
 def refuse(text: str, step: int) -> NoReturn:
-    """All ranks. Ends the run with exit code 2 and the text of rank 0, and keeps its state. No code of the script runs any more,
-    since it might save a model that it has not trained."""
+    """Called by all ranks. Ends the run with exit code 2 and the text of rank 0, and keeps the run's state. No more code of the script
+    runs, since the script might save a model that it has not trained."""
     _tell(REFUSED, text, step)
     with contextlib.suppress(RuntimeError):  # the master may have ended other ranks already
         gather(None)
     with contextlib.suppress(OSError, ValueError):
         sys.stdout.flush()
-    os._exit(NEVER_RESTART)  # which ends the run if the message is lost
+    os._exit(NEVER_RESTART)  # this code ends the run if the message is lost
 
 
 def plan_exit(text: str, step: int) -> None:
-    """All ranks. If the script now exits with 0, the run is stopped rather than finished, and the same line continues it."""
+    """Called by all ranks. If the script now exits with 0, the run is stopped rather than finished, and the same command resumes it."""
     _tell(PLANNED_EXIT, text, step)
 
 

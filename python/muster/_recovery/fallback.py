@@ -1,4 +1,4 @@
-"""Takes a run to the next lower recovery level. The process ends as if it were killed, so nothing that an error has left is used, but the
+"""Takes a run to the next lower recovery level. The process ends as if it were killed, so no state that an error has left is used, but the
 master counts no failure."""
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ REPLACED = "a new process takes the place of one without a rank"
 class Fallback:
     """The fallback of this process to a lower recovery level. Any thread may use it.
 
-    page: once the process has one
+    page: the control page, once the process has one
     can_restart_as_whole, is_as_whole: the script can run, or runs, without recovery in place
     """
 
@@ -39,7 +39,7 @@ class Fallback:
 
     @contextlib.contextmanager
     def guarding(self) -> Iterator[None]:
-        """Around all that a managed worker does. It also covers the other threads from now on."""
+        """Encloses all work of a managed worker. From the first call on, the other threads are guarded too."""
         if self._worker is None:
             self._worker = os.getpid()
             LASTING.wrap(threading, "excepthook", self._thread_failed)
@@ -69,7 +69,7 @@ class Fallback:
             self.restart_as_whole(f"each recovery has ended with {own_errors.summary(error)}")
 
     def script_ended(self, on_error: Callable[[str], None]) -> None:
-        """No new process could help any more, and this one has yet to close the script's files.
+        """No new process could help any more, and this process has yet to close the script's files.
 
         on_error: called instead of stepping down, with the reason"""
         with self._stepping_down:
@@ -132,6 +132,6 @@ def _notes() -> Notes:
 
 def _send(kind: str, **fields: Any) -> None:
     with contextlib.suppress(OSError):
-        of = os.environ
-        link = Link.newest or Link(of["MUSTER_SOCKET"], of["MUSTER_WORKER"], of["MUSTER_TOKEN"])
+        environment = os.environ
+        link = Link.newest or Link(environment["MUSTER_SOCKET"], environment["MUSTER_WORKER"], environment["MUSTER_TOKEN"])
         link.send(kind, **fields)

@@ -1,4 +1,4 @@
-"""Chooses the level at which a script recovers, and the one that follows an error in Muster itself. Pure."""
+"""Chooses the level at which a script recovers, and the level that follows an error in Muster itself. Pure."""
 
 from __future__ import annotations
 
@@ -55,9 +55,9 @@ class Setback(NamedTuple):
     """Muster's own code has failed, or groups have formed again and again without a step.
 
     generation: 0 in a process that has had no rank
-    step: the last committed one
-    number: among those in a row that no new step has followed
-    recurs: the one before had the same reason
+    step: the last committed step
+    number: the count of setbacks in a row without a new step
+    recurs: the previous setback had the same reason
     """
 
     generation: int
@@ -70,7 +70,7 @@ class Setback(NamedTuple):
 class ScriptError(NamedTuple):
     """The script or one of its libraries has raised an exception.
 
-    step: the last committed one
+    step: the last committed step
     follows_recovery: the group had recovered at that step
     """
 
@@ -85,9 +85,9 @@ def reason_against(level: Level, obstacles: Iterable[Obstacle]) -> str | None:
 
 
 def of_managed_script(tied: str | None = None, is_sharded: bool = False) -> Choice:
-    """For a script whose state Muster holds at every step.
+    """The level of a script whose state Muster holds at every step.
 
-    tied: why its processes cannot enter another group"""
+    tied: why the script's processes cannot enter another group"""
     if tied:
         return Choice(Level.FROM_MEMORY, "after a failure all ranks run the script again, and continue from the last step", tied)
     if is_sharded:
@@ -100,7 +100,7 @@ def without_snapshots(reason: str) -> Choice:
 
 
 def counted(generation: int, step: int, reason: str, former: Setback | None) -> Setback:
-    """The setbacks of several ranks in one group are one."""
+    """The setbacks of several ranks in one group count as one setback."""
     if former is None or step > former.step:
         return Setback(generation, step, reason)
     if generation == former.generation != 0:
@@ -109,7 +109,7 @@ def counted(generation: int, step: int, reason: str, former: Setback | None) -> 
 
 
 def after(setback: Setback, is_as_whole: bool, can_restart_as_whole: bool) -> Level | None:
-    """New processes get one try from memory. If they come no further, Muster gives up its state; at step 0 that loses nothing.
+    """New processes get one try from memory. If they make no step, Muster discards its state; at step 0 that loses nothing.
     None: new processes would fail in the same way."""
     if setback.number > SETBACKS_MAX:
         return None
@@ -119,7 +119,7 @@ def after(setback: Setback, is_as_whole: bool, can_restart_as_whole: bool) -> Le
 
 
 def blames_recovery(error: ScriptError, first: ScriptError) -> bool:
-    """An error that only came with a recovery, and comes again with the next, may be that of a wrongly restored object.
+    """An error that only came with a recovery, and comes again with the next recovery, may stem from a wrongly restored object.
 
-    first: at the same step"""
+    first: the first error at the same step"""
     return first.follows_recovery and error.generation > first.generation

@@ -14,7 +14,7 @@ READ_SECONDS = 0.25
 
 
 class LossReader:
-    """A loss on the CPU is read at once. One on a GPU is copied in the background, and read at a later step.
+    """A loss on the CPU is read at once. A loss on a GPU is copied in the background, and read at a later step.
 
     reads_each: the loss of each step is copied, and not only enough for the display
     arrived: the steps whose losses the last `read` has got from the GPU

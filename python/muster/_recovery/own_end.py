@@ -5,7 +5,7 @@ though, and leave it to the loop to save with collectives. So the ranks of a scr
 stay inside their training function after it. There they answer the agent as if they had left the group, and save. When the agent
 lets them go, the script gets its signal, and continues in its group as it would under torchrun.
 
-If the ranks do not agree, or one fails first, the orders that were withheld take their usual course. The script then gets its
+If the ranks do not agree, or a rank fails first, the commands that were withheld take their usual course. The script then gets its
 signal after the save all the same, but without a process group.
 """
 
@@ -24,16 +24,16 @@ from .._snapshots.saver import Saver
 from . import ballot
 
 PATIENCE_SECONDS = 6.0  # for the last step; a handler that saves by itself needs the rest of a scheduler's grace period
-ORDERS = ("halt", "revoke", "saveLast", "stop")
+COMMANDS = ("halt", "revoke", "saveLast", "stop")
 JOB_ENDS = "the job ends"  # the reason of a `revoke`, as in the Java class Salvage
 
 
 class OwnEnd:
-    """One for a managed worker. Its methods are called by the main thread, unless they say otherwise.
+    """A managed worker has one instance. Its methods are called by the main thread, unless they say otherwise.
 
-    signal: by which the run is being stopped; 0 before
+    signal: the signal by which the run is being stopped; 0 before the stop
     has_concluded: training has ended, and the rest of the script runs as it would without Muster
-    on_interrupt: called on the thread of the orders once that signal is known
+    on_interrupt: called on the command thread once that signal is known
     """
 
     def __init__(self, agent: Agent, saver: Saver) -> None:
@@ -49,7 +49,7 @@ class OwnEnd:
         agent.own_end = self
 
     def follow(self, run: RunView | None = None, group: Any = None) -> None:
-        """The training function is about to be called with this `Run`; without one, it has ended."""
+        """The training function is about to be called with this `Run`; without a `Run`, the function has ended."""
         self._run, self._group = run, group
 
     @property
@@ -61,7 +61,7 @@ class OwnEnd:
         return bool(self.signal) and signals.is_handled(self.signal)
 
     def takes(self, message: dict[str, Any]) -> bool:
-        """On the thread of the orders. Returns whether the message is withheld from the `Agent`."""
+        """Runs on the command thread. Returns whether the message is withheld from the `Agent`."""
         kind = message["type"]
         if kind == "interrupt":
             self._interrupted(message)
@@ -69,11 +69,11 @@ class OwnEnd:
         with self._lock:
             if kind in ("halt", "stop") and not message.get("regroups") and not self._has_voted and self.is_wanted():
                 self._vote()
-            if not self._stays or kind not in ORDERS:
+            if not self._stays or kind not in COMMANDS:
                 return False
             self._withheld.put(message)
             if kind == "revoke" and not self._stands and not (message["reason"] == JOB_ENDS and signals.has_own_handler(self.signal)):
-                self._give_up()  # a peer is lost, or a step is too long, and a `KeyboardInterrupt` can do without it
+                self._give_up()  # a peer is lost, or a step is too long, and a `KeyboardInterrupt` needs no last step
             return True
 
     def _interrupted(self, message: dict[str, Any]) -> None:
@@ -111,7 +111,7 @@ class OwnEnd:
                 self._agent.obey(self._withheld.get())
 
     def stands(self) -> None:
-        """After the last step and its tail. Returns when the script is to continue, or the group to end as usual."""
+        """Called after the last step and its tail. Returns when the script is to continue, or the group to end as usual."""
         if self._await_save(self._followed.step):
             self.hand_over()
 
@@ -122,14 +122,14 @@ class OwnEnd:
                 return False
             self._stands = True
         run.held = held
-        while (order := self._withheld.get())["type"] != "stop":
-            if order["type"] == "halt":
+        while (command := self._withheld.get())["type"] != "stop":
+            if command["type"] == "halt":
                 agent.tell_halted(run.generation, stands=True)
-            elif order["type"] == "revoke":
+            elif command["type"] == "revoke":
                 self._saver.finish()
                 agent.tell_left(run.generation, held, held)
             else:
-                self._saver.at_end(order, run)
+                self._saver.at_end(command, run)
         agent.runs_free(run.generation)
         return True
 

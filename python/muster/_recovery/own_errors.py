@@ -1,4 +1,4 @@
-"""Tells an error in Muster's own code from one of the script, its libraries or the machine."""
+"""Tells an error in Muster's own code from an error of the script, its libraries or the machine."""
 
 from __future__ import annotations
 
@@ -8,25 +8,25 @@ from types import TracebackType
 
 from .._objects.ownership import PACKAGE, STANDARD_LIBRARY
 
-OF_THE_MACHINE = ("cuda", "nccl", "gloo", "memory", "connection", "timed out", "timeout")  # PyTorch raises these at any line
+OF_THE_MACHINE = ("cuda", "nccl", "gloo", "memory", "connection", "timed out", "timeout")  # PyTorch raises such errors at any line
 OF_A_TENSOR = ("memory format", "memory location")
 LOOKUPS = ("__getattr__", "__getattribute__")  # Muster has asked an object for an attribute
 
-# These pass a call of the script on.
+# These files pass a call of the script on.
 RELAYS = (
     f"{PACKAGE}_patching/",
     *(f"{PACKAGE}_launch/{name}.py" for name in ("callers", "files", "children", "spare", "own_output", "folders", "native_writes")),
     *(f"{PACKAGE}_loggers/{name}.py" for name in ("tensorboard", "mlflow", "wandb")),
     *(f"{PACKAGE}_before_script/muster_{name}.py" for name in ("attempts", "launchers")),
 )
-# These compile and import the script's code.
+# These files compile and import the script's code.
 LOADERS = tuple(f"{PACKAGE}{name}.py" for name in ("_launch/program", "_launch/sources", "_before_script/muster_hooks"))
-# These call libraries and the script's objects in ways that the script does not.
+# These files call libraries and the script's objects in ways that the script does not.
 RECORDERS = tuple(
     f"{PACKAGE}{name}.py"
     for name in ("_frameworks/rewritten/inventory", "_frameworks/rewritten/variables", "_objects/whole", "_objects/whole_copies")
 )
-# These compute with the script's tensors, whose class may implement only the operators that the script needs.
+# These files compute with the script's tensors, whose class may implement only the operators that the script needs.
 COPIERS = tuple(
     PACKAGE + name
     for name in ("_tensors/", "_snapshots/staging", "_state/rollback", "_state/buffer_copies", "_checks/digests", "_checks/gradient_norms")
@@ -46,7 +46,7 @@ def explanation(error: BaseException | None) -> str | None:
 
 
 def place_of_own(error: BaseException) -> str | None:
-    """Where in Muster the error arose; None if it is not Muster's, or if Muster has raised it to tell the user something."""
+    """Where in Muster the error arose; None if it is not Muster's, or if Muster has raised it on purpose, for the user."""
     if not isinstance(error, Exception) or _is_machines(error):
         return None
     entries: list[TracebackType] = []

@@ -1,4 +1,4 @@
-"""Notes the checkpoints that a script saves itself, so that the master can tell at a later start when the user has set them back."""
+"""Notes the checkpoints that a script saves itself, so that the master can tell at a later start when the user has rolled them back."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from .._patching import Patches
 from .rank import tolerated
 from .run_note import RunNote
 
-STORE_SECONDS = 10.0  # between two copies of the note on the storage; a stale note only hides that the user went back
+STORE_SECONDS = 10.0  # between two copies of the note on the storage; a stale note only hides the user's rollback
 SERIES_MAX = 64
 
 current: OwnSaves | None = None  # of the training that has Muster's state
@@ -29,28 +29,28 @@ class OwnSaves:
     def __init__(self, run_folder: Path) -> None:
         self._note = RunNote(run_folder / "restart" / "own-saves")
         self._stored_at = -STORE_SECONDS
-        self._known: dict[str, Any] | None = None
+        self._content: dict[str, Any] | None = None
 
     @property
     def _noted(self) -> dict[str, Any]:
-        if self._known is None:
-            self._known = json.loads(self._note.read() or '{"first": null, "series": {}}')
-        return self._known
+        if self._content is None:
+            self._content = json.loads(self._note.read() or '{"first": null, "series": {}}')
+        return self._content
 
     @property
     def first_step(self) -> int | None:
-        """Of the script's checkpoint when Muster's state began."""
+        """The step of the script's checkpoint when Muster's state began."""
         first = self._noted["first"]
         return None if first is None else int(first[0])
 
     def begins(self, step: int, path: Any = None) -> None:
         """Training begins without a state of Muster, after this step."""
-        self._known = {"first": [step, _digest(path)], "series": {}}
+        self._content = {"first": [step, _digest(path)], "series": {}}
         self._write(stores=True)
 
     @tolerated("note a checkpoint of the script")
     def saved(self, path: Any, step: int, may_wait: bool = False) -> None:
-        """After the save is complete.
+        """Called after the save is complete.
 
         may_wait: the script may save small files in every step, so the note reaches the storage only now and then"""
         series, name = self._noted["series"], _digest(re.sub(r"\d+", "", str(path)))
@@ -60,22 +60,22 @@ class OwnSaves:
             self._write(stores=not may_wait or time.monotonic() - self._stored_at >= STORE_SECONDS)
 
     def accept(self) -> None:
-        """The user keeps Muster's state, although the script's checkpoints were set back."""
+        """The user keeps Muster's state, although the script's checkpoints were rolled back."""
         self._noted["series"] = {}
         self._write(stores=True)
 
     def flush(self) -> None:
-        if self._known is not None:
+        if self._content is not None:
             self._write(stores=True)
 
     def _write(self, stores: bool) -> None:
-        self._note.write(json.dumps(self._known).encode(), stores)
+        self._note.write(json.dumps(self._content).encode(), stores)
         self._stored_at = time.monotonic() if stores else self._stored_at
 
     def step_of(self, path: Any) -> int | None:
         """Returns the step of a checkpoint that this run began with or has saved."""
-        known = [*self._noted["series"].values(), *filter(None, [self._noted["first"]])]
-        return next((int(step) for step, digest in known if digest == _digest(path)), None)
+        saves = [*self._noted["series"].values(), *filter(None, [self._noted["first"]])]
+        return next((int(step) for step, digest in saves if digest == _digest(path)), None)
 
     @property
     def newest_steps(self) -> list[int]:
@@ -83,13 +83,13 @@ class OwnSaves:
 
 
 def saved(path: Any, step: int, may_wait: bool = False) -> None:
-    """Called by all ranks, or only by those that save."""
+    """Called by all ranks, or only by the ranks that save."""
     if current and os.environ.get("RANK") == "0":
         current.saved(path, step, may_wait)
 
 
 def watch_torch_save(patches: Patches, step: Callable[[], int | None]) -> None:
-    """For a loop without a framework's checkpoints.
+    """Notes each `torch.save`, for a loop without a framework's checkpoints.
 
     step: returns the count that the script would restore from a checkpoint of this moment; None for a save of Muster's own"""
 

@@ -27,17 +27,17 @@ _progress: Progress | None = None
 
 
 class Progress:
-    """Made by the training thread after its first step; hang detection begins with it."""
+    """The training thread creates this object after its first step, which starts hang detection."""
 
     def __init__(self, phase: Phase = Phase.COMPUTING) -> None:
         self._agent = agent = script.connected()
         self.by_script = False  # the script calls `muster.step`, and its numbers win over those of a hook
-        self._of: int | None = None
+        self._planned_steps: int | None = None
         self._ends_recovery = True  # the master waits for the first step
         self._losses = LossWatch()
         remark = CANNOT_SKIP if agent.checks.get("loss-spike") in ("skip", "back") else ""
         self._spikes = SpikeReport(agent, agent.generation, remark=remark)
-        self._first = os.environ.get("RANK") == "0"
+        self._is_rank_zero = os.environ.get("RANK") == "0"
         self._entered, self.phase = time.monotonic(), phase
         self._page = OwnLoopPage(agent.welcome["controlPage"])
         self._page.entered(agent.generation, 0)
@@ -50,7 +50,7 @@ class Progress:
         threading.Thread(target=self._watch, daemon=True, name="muster-watch").start()
         if os.environ.get("TORCHELASTIC_USE_AGENT_STORE") == "True":
             atexit.register(CollectiveWatch(agent, self._page, _membership(agent.generation)).exits)
-            if self._first and agent.generation == 1 and not COLLECTIVE_CHECK.works:
+            if self._is_rank_zero and agent.generation == 1 and not COLLECTIVE_CHECK.works:
                 say(COLLECTIVE_CHECK.notice())
 
     def _watch(self) -> None:
@@ -67,16 +67,16 @@ class Progress:
     def step(self, number: int, loss: float | None, units: float, of: int | None, shown: float = float("nan")) -> None:
         """Reports a finished step. `shown` is displayed if the loss of this step is not known."""
         self._page.require_lease()
-        if of not in (None, self._of):
-            self._of = of
+        if of not in (None, self._planned_steps):
+            self._planned_steps = of
             self._agent.link.send("planned", steps=of)
         now_ns = time.monotonic_ns()
         duration_ns = max(1, now_ns - self._since_ns)
         self._since_ns = now_ns
-        told = self._losses.after(number, loss) if self._first else None
-        if told:
-            self._agent.link.send("lossNotFinite", generation=self._agent.generation, **told)
-        if self._first and loss is not None:
+        not_finite = self._losses.after(number, loss) if self._is_rank_zero else None
+        if not_finite:
+            self._agent.link.send("lossNotFinite", generation=self._agent.generation, **not_finite)
+        if self._is_rank_zero and loss is not None:
             self._spikes.after(number, loss, units)
         self._page.begins(number + 1)
         self._page.applied(number, duration_ns, shown if loss is None else loss, units * 1e9 / duration_ns)
@@ -94,14 +94,13 @@ class Progress:
 
 def _membership(generation: int) -> Membership:
     """The process ends with its generation."""
-    of = os.environ
-    address = of.get("MASTER_ADDR", ""), of.get("MASTER_PORT", "")
-    rank, size = int(of.get("RANK", 0)), int(of.get("WORLD_SIZE", 1))
+    address = os.environ.get("MASTER_ADDR", ""), os.environ.get("MASTER_PORT", "")
+    rank, size = int(os.environ.get("RANK", 0)), int(os.environ.get("WORLD_SIZE", 1))
     return Membership(generation, rank, size, 0, lambda: (address[0], int(address[1]), str(generation)), threading.Event().wait)
 
 
 def connect_store() -> muster_store.StoreConnection | None:
-    """Connects to the store of this generation. Returns None if the script serves it."""
+    """Connects to the store of this generation. Returns None if the script serves the store."""
     return script.session.connect_store() if script.session else muster_store.of_unmanaged_rank()
 
 
@@ -115,7 +114,7 @@ def reporter(is_inferred: bool = False) -> Progress:
 
 
 def newest_step() -> int:
-    """0 until this process has reported one."""
+    """0 until this process has reported a step."""
     return int(_progress._page.step()) if _progress else 0
 
 
@@ -131,7 +130,7 @@ def pause() -> None:
 
 
 def finish() -> None:
-    """Training is over, and what follows may take any time."""
+    """Training is over, and the rest of the script may take any time."""
     if _progress and is_reported():
         _progress.enter(Phase.FINISHED)
 

@@ -1,4 +1,4 @@
-"""What the hooks know about the rank that they run in, and how they report."""
+"""The rank that the hooks run in, and the functions by which they report."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _said: set[str] = set()
 
 
 class Rank:
-    """A process that the agent has started for an unmanaged command. It keeps the variables, which a script may change."""
+    """A process that the agent has started for an unmanaged command. Copies the environment variables, which a script may change."""
 
     def __init__(self, stop_seconds: float, run_folder: str) -> None:
         self.stop_seconds = stop_seconds
@@ -30,7 +30,7 @@ class Rank:
         self.heap = Heap(os.path.dirname(os.environ.get("MUSTER_SOCKET", "")) or run_folder)
         self.has_level = False  # a line has named the recovery level
         self.has_looked = False  # for torn checkpoints
-        self.has_trained, self.prelude = False, contextlib.ExitStack()  # which holds what ends with the first training
+        self.has_trained, self.prelude = False, contextlib.ExitStack()  # `prelude` holds the patches that end with the first training
         self.at_stop = contextlib.ExitStack()  # a stopped rank exits without `atexit`
         self.number, self.world_size = int(os.environ["RANK"]), int(os.environ["WORLD_SIZE"])
         self.restarted = int(os.environ["MUSTER_GENERATION"]) > 1
@@ -44,7 +44,7 @@ class Rank:
 
     @functools.cached_property
     def is_requeued(self) -> bool:
-        """Whether this node has joined a named run that had begun before. Nodes may differ on it."""
+        """Whether this node has joined a named run that had begun before. The answer may differ between nodes."""
         with contextlib.suppress(OSError, ValueError):
             return bool(json.loads((self.run_folder / "restart" / "named-run.json").read_bytes())["resumed"])  # of the Java class NodeFolder
         return False
@@ -64,7 +64,7 @@ def hooked() -> bool:
     return _rank is not None and _rank.process == os.getpid()
 
 
-PATCHES = Patches(when=hooked)  # they last as long as the process
+PATCHES = Patches(when=hooked)  # these patches last as long as the process
 
 
 def this() -> Rank:
@@ -79,7 +79,7 @@ def say(line: str) -> None:
 
 
 def say_for_all(line: str) -> None:
-    """Prints on rank 0 what every rank has found."""
+    """Prints, on rank 0 only, a line that applies to every rank."""
     if this().number == 0:
         say(line)
 
@@ -97,7 +97,7 @@ def tolerated(what: str) -> Callable[[Callable[..., T]], Callable[..., T | None]
         def call(*arguments: Any, **named: Any) -> T | None:
             try:
                 return function(*arguments, **named)
-            except Exception as error:  # noqa: BLE001  # training does not depend on it
+            except Exception as error:  # noqa: BLE001  # training does not depend on the function
                 if what not in _said:
                     _said.add(what)
                     say(f"cannot {what}, and the script continues without that: {error!r}")

@@ -1,4 +1,4 @@
-"""What a later start of the run has to know about the script."""
+"""Notes about the script for later starts of the run."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ _managed: Any = None  # the `Agent`
 
 
 class RunNote:
-    """A file in the run folder. A named run has a signed copy beside its checkpoints, since a requeue may bring it to other hosts."""
+    """A file in the run folder. A named run has a signed copy beside its checkpoints, since a requeue may move the run to other hosts."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
 
     def write(self, content: bytes, stores: bool = True) -> None:
-        """stores: false where another rank stores the same"""
+        """stores: false where another rank stores the same content"""
         draft = self._path.with_name(f"{self._path.name}.{os.getpid()}")
         with contextlib.suppress(OSError):
             self._path.parent.mkdir(exist_ok=True)
@@ -37,7 +37,7 @@ class RunNote:
             self.store(content)
 
     def store(self, content: bytes) -> None:
-        """Only beside the checkpoints."""
+        """Writes only the copy beside the checkpoints."""
         self._ask("write", text=base64.b64encode(self._mac(content) + content).decode())
 
     def read(self, fetches: bool = True) -> bytes | None:
@@ -50,7 +50,7 @@ class RunNote:
         return content
 
     def fetch(self) -> bytes | None:
-        """Only from beside the checkpoints."""
+        """Reads only the copy beside the checkpoints."""
         text = self._ask("read")
         if text is None:
             return None

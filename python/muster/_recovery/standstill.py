@@ -1,7 +1,7 @@
 """Hang detection for a loop that does not say where it evaluates, saves or waits for data.
 
-Its ranks are in the phase RUNNING, which has no time limit. They show the agent their true phase only in a standstill: each
-rank of the run sleeps inside a training step or waits for the others, so that none is left that could release them.
+The loop's ranks are in the phase RUNNING, which has no time limit. They show the agent their true phase only in a standstill: each
+rank of the run sleeps inside a training step or waits for the others, so that no rank is left that could release them.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ from .._agent.watch import WRITES
 from .._before_script.muster_store import StoreConnection
 from .rank import say
 
-ROUNDS_PER_HANG = 8
-ROUND_SECONDS_MIN = 0.5  # longer than the time between two looks
-ROUNDS_KEPT = 3  # the clocks of hosts differ
+PERIODS_PER_HANG = 8
+PERIOD_SECONDS_MIN = 0.5  # longer than the time between two looks
+PERIODS_KEPT = 3  # the clocks of hosts differ
 BUSY_SHARE = 0.2  # of a core
 
-# Within these a rank waits for data, a compiler, another program or a person, also in the middle of a step.
+# Within these files a rank waits for data, a compiler, another program or a person, also in the middle of a step.
 EXCUSES = (
     *(*work.EXCUSES, "/torch/utils/data/", "/queue.py", "/socket.py", "/ssl.py", "/selectors.py", "/concurrent/futures/"),
     *("/torch/distributed/rpc/", "/subprocess.py", "/multiprocessing/pool.py", "/connection.py", "/compile_fx.py", "/triton/", WRITES),
@@ -33,7 +33,7 @@ EXCUSES = (
 
 
 class OwnLoopPage(ControlPage):
-    """While `is_running`, it keeps from the agent what `PhaseWatch` sees."""
+    """While `is_running`, this page hides from the agent the phases that `PhaseWatch` sees."""
 
     is_running = False
     newest = Phase.COMPUTING
@@ -53,41 +53,41 @@ class OwnLoopPage(ControlPage):
 
 
 class StandstillWatch:
-    """The training thread makes it, and another one calls `look` again and again.
+    """The training thread creates the watch, and another thread calls `look` repeatedly.
 
-    Ranks that stand count themselves in the store in each round, so a rank that moves again has nothing to take back.
+    Stalled ranks count themselves in the store in each period of the wall clock, so a rank that moves again has nothing to take back.
     """
 
     def __init__(self, page: OwnLoopPage, seconds: float, ranks: int, connect: Callable[[], StoreConnection | None]) -> None:
         self._page, self._seconds, self._ranks, self._connect = page, seconds, ranks, connect
-        self._round_seconds = max(ROUND_SECONDS_MIN, seconds / ROUNDS_PER_HANG)
+        self._period_seconds = max(PERIOD_SECONDS_MIN, seconds / PERIODS_PER_HANG)
         self._thread = WatchedThread.current()
         self._store: StoreConnection | None = None
-        self._rounds: collections.deque[int] = collections.deque(maxlen=ROUNDS_KEPT)
+        self._periods: collections.deque[int] = collections.deque(maxlen=PERIODS_KEPT)
         self._place: object = None
         self._ticks: int | None = None
         self._since = self._spent = 0.0
-        self._round = 0
+        self._period = 0
         self._has_warned = False
 
     def look(self, now: float) -> None:
         """now: on the wall clock"""
         frame, acting = self._thread.sample()
         before, self._place = self._place, acting and (acting.f_code, acting.f_lasti, self._page.step())
-        former, self._round = self._round, int(now / self._round_seconds)
-        if frame is None or self._place != before or (self._round != former and self._works()):
+        former, self._period = self._period, int(now / self._period_seconds)
+        if frame is None or self._place != before or (self._period != former and self._works()):
             self._since = now
-            self._rounds.clear()
+            self._periods.clear()
             self._page.reveal(False)
-        elif self._round != former and now - self._since >= self._seconds:
+        elif self._period != former and now - self._since >= self._seconds:
             self._page.reveal(self._is_stuck(self._thread.frames()))
 
     def _works(self) -> bool:
-        """Since the last call. A thread that waits for a GPU spins."""
+        """Whether the process has worked since the last call. A thread that waits for a GPU spins."""
         status = self._thread.status()
         ticks, self._ticks = self._ticks, status.ticks
         spent, self._spent = self._spent, time.process_time()
-        is_busy = not status.sleeps or ticks != self._ticks or self._spent - spent > BUSY_SHARE * self._round_seconds
+        is_busy = not status.sleeps or ticks != self._ticks or self._spent - spent > BUSY_SHARE * self._period_seconds
         return is_busy and not collective_pending()
 
     def _is_stuck(self, stack: list[FrameType]) -> bool:
@@ -110,9 +110,9 @@ class StandstillWatch:
             self._store = store = self._store or self._connect()
             if store is None:
                 return False
-            store.add(f"standstill/{self._round}", 1)
-            self._rounds.append(self._round)
-            return any(store.add(f"standstill/{each}", 0) == self._ranks for each in self._rounds)
+            store.add(f"standstill/{self._period}", 1)
+            self._periods.append(self._period)
+            return any(store.add(f"standstill/{each}", 0) == self._ranks for each in self._periods)
         except (OSError, RuntimeError):  # the store closes with the generation
             self._store = None
             return False

@@ -4,7 +4,7 @@ Ranks count the points at which they could end, mostly the ends of steps. When t
 rank votes for the first point that its rank has not passed, and the highest vote wins. A rank waits at a point only for
 the votes, never for another rank's training thread, which may be blocked in a collective.
 
-A signal alone ends nothing, since it does not tell a stop from a restart. The agent does: after `revoke` the signal has its
+A signal alone ends nothing, since it does not tell a stop from a restart. The agent decides: after `revoke` the signal has its
 usual effect at once, and a rank that was the only one to get a signal is killed, unless its script handles that signal.
 
 After Muster's save, a script that handles the signal gets it and continues, as it would under torchrun.
@@ -32,14 +32,14 @@ SIGNAL_SECONDS = 5.0  # for the main thread to handle the signal that follows `h
 LOOK_SECONDS = 0.01
 PASSED_ON = (*signals.ASK_FOR_THE_END, signal.SIGUSR1, signal.SIGUSR2)  # a stop may reach the ranks as any of these
 
-# Of the time for a stop, how long the script's signal waits for the next point. A handler may need the rest to save by itself.
+# The share of the stop timeout for which the script's signal waits for the next point. A handler may need the remainder to save.
 HANDLER_PATIENCE, INTERRUPT_PATIENCE = 0.25, 0.9
 
 _stop: Stop | None = None
 
 
 class Stop:
-    """One for the process. All methods without an underscore are for the training thread."""
+    """A process has one instance. All methods without an underscore are for the training thread."""
 
     def __init__(self) -> None:
         self._agent = script.connected()
@@ -52,12 +52,12 @@ class Stop:
         self._is_saving = self._is_handed_over = False
         self.is_over = False  # Muster has saved, and the script continues
         os.register_at_fork(after_in_child=lambda: setattr(self, "_obstacle", None))
-        self._agent.listen(self._told)
+        self._agent.listen(self._on_command)
 
     def enter(self, obstacle: Callable[[], str]) -> None:
         """Holds back the signals, until `leave`.
 
-        obstacle: says on another thread, at a stop, why this rank will not get to a saved point; empty if it will
+        obstacle: says on another thread, at a stop, why this rank will not get to a saved point; empty if the rank will
         """
         self._obstacle = obstacle
         self._signals.take()
@@ -73,7 +73,7 @@ class Stop:
         return self._obstacle
 
     def reached(self) -> bool:
-        """Passes a point. Returns True if all ranks save at this one, and then call `end`."""
+        """Passes a point. Returns True if all ranks save at this point, and then call `end`."""
         with self._changed:
             self._changed.wait_for(lambda: not self._halted or self._last is not None)
             self._passed += 1
@@ -87,7 +87,7 @@ class Stop:
             self._changed.notify_all()
 
     def end(self, line: str) -> None:
-        """Returns only to a script that handles the signal. Otherwise no code of the script may take the model for a finished one."""
+        """Returns only to a script that handles the signal. Otherwise no code of the script may take the model for finished."""
         if self.is_over:
             return
         self.is_over = True
@@ -107,7 +107,7 @@ class Stop:
         self._exit()
 
     def _await_signal(self) -> int:
-        """The agent sends it after `halt`. Returns 0 if it is none of those that are held back."""
+        """The agent sends the signal after `halt`. Returns 0 if it is not one of the signals that are held back."""
         deadline = time.monotonic() + SIGNAL_SECONDS / 5
         while not self._signals.heard and time.monotonic() < deadline:
             time.sleep(LOOK_SECONDS)
@@ -141,7 +141,7 @@ class Stop:
         elif number:
             self._exit()
 
-    def _told(self, kind: str) -> None:
+    def _on_command(self, kind: str) -> None:
         if self._halted:
             return
         if kind == "halt":
@@ -169,7 +169,7 @@ class Stop:
             self._stand_aside(SIGNAL_SECONDS)
 
     def _lose_patience(self) -> None:
-        """Gives the script its signal within a long step or an evaluation. If it continues, Muster still saves at the point."""
+        """Gives the script its signal within a long step or an evaluation. If the script continues, Muster still saves at the point."""
         seconds = rank.this().stop_seconds
         time.sleep(seconds * HANDLER_PATIENCE)
         if not signals.has_own_handler(self._signals.heard or signal.SIGTERM):

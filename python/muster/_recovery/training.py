@@ -1,4 +1,4 @@
-"""One training of a script, such as a call of `train()`, and what earlier starts in this run have noted about it."""
+"""One training of a script, such as a call of `train()`, with the notes that earlier starts of this run have left about it."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from .rank import tolerated
 from .run_note import RunNote
 
 SAVES = "checkpoints.jsonl"
-STORED_NOTES = 64  # the newest of its lines, which a named run keeps beside its checkpoints
+STORED_NOTES = 64  # the newest lines of that file, which a named run keeps beside its checkpoints
 
 _identities: list[str] = []  # of the trainings of this process
 
@@ -35,7 +35,7 @@ class TrainingNotes:
     current: TrainingNotes | None = None  # of a framework's trainer, whose inner calls are not those of a script's own loop
 
     def __init__(self, identity: str = "", is_counted: bool = True) -> None:
-        """is_counted: among the trainings of this process, which are told apart by their order"""
+        """is_counted: the training counts among the trainings of this process, which are told apart by their order"""
         self._identity = f"{sys.argv[0]} {identity}"
         self._repeats = self._identity in _identities
         self._step_name = f"step-{zlib.crc32(os.fsencode(sys.argv[0])):08x}-{len(_identities) if is_counted else 'plain'}"
@@ -51,7 +51,7 @@ class TrainingNotes:
 
     @tolerated("count the steps that a restart has lost")
     def begins(self, step: int | None, advice: str) -> int:
-        """Says what a restart has cost, and returns the step that was reached.
+        """Prints how many steps a restart has cost, and returns the step that was reached.
 
         `step` is where training begins, if known; `advice` tells how to resume."""
         if not rank.this().first_of_node:
@@ -84,7 +84,7 @@ class TrainingNotes:
             first.write_text(str(step))
 
     def file(self, kind: str) -> Path:
-        """For further notes about this training."""
+        """The path of a file for further notes about this training."""
         return self._folder / f"{self._step_name}.{kind}"
 
     @tolerated("report the steps")
@@ -105,7 +105,7 @@ class TrainingNotes:
         self._losses.reads_each, self._is_exact = True, is_exact
 
     def compares(self, step: int, loss: list[Any]) -> None:
-        """Instead of `stepped`, for a step that the script reports."""
+        """Called instead of `stepped`, for a step that the script reports."""
         self._compare(step, self._read(step, loss))
 
     @tolerated("compare redone steps with their first time")
@@ -167,7 +167,7 @@ class TrainingNotes:
         self._take_stored()
         lines = read_lines(self._folder / SAVES)
         if self._repeats or any(note.get("repeats") and note["training"] == self._identity for note in lines):
-            return {}  # two trainings look alike, and either may have written them
+            return {}  # two trainings look alike, and either may have written the checkpoints
         notes = {note["path"]: note for note in lines}
         return {path: note["step"] for path, note in notes.items() if note["training"] == self._identity and note["resumable"]}
 

@@ -1,4 +1,4 @@
-"""What a run notes about its trainings with snapshots, and the question of a training that cannot use their state."""
+"""A run's notes about its trainings with snapshots, and the question that a training without snapshots puts to the master."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from . import levels, rank
 from .run_note import RunNote
 
 # Notes of the run.
-SEVERAL = "several-trainings"  # the script has begun more than one
-UNFINISHED = "unfinished-training"  # of the newest training that has begun without a snapshot; empty once it has ended
+SEVERAL = "several-trainings"  # the script has begun more than one training
+UNFINISHED = "unfinished-training"  # of the newest training that has begun without a snapshot; empty once that training has ended
 
 
 def note(name: str) -> RunNote:
@@ -21,7 +21,7 @@ def note(name: str) -> RunNote:
 def refuse_if_saved(reason: str | None, found: Collection[str] = ()) -> None:
     """Called by any ranks, when a training without snapshots begins at step 0.
 
-    reason: why it has none
+    reason: why the training has no snapshots
     found: further signs for the master"""
     choice = None if rank.this().number else store.unclaimed()
     if choice:

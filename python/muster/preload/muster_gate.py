@@ -2,7 +2,7 @@
 
 Imports of installed libraries run freely, as in a parent. The script's own code runs until it is about to see or change something
 outside its process: a file, a socket, another process. After its leading imports it also stops before the clock and any native
-library, so it can parse its arguments and import what they name, but cannot build a model.
+library, so it can parse its arguments and import the modules that they name, but cannot build a model.
 """
 
 from __future__ import annotations
@@ -47,10 +47,10 @@ DEFINING = (_ast.FunctionDef, _ast.AsyncFunctionDef, _ast.ClassDef, _ast.For, _a
 
 
 class Gate:
-    """Profiles the script's own code, and times its imports. It learns of them as `muster_draws.Draws` does.
+    """Profiles the script's own code, and times its imports. Imports are detected as in `muster_draws.Draws`.
 
-    folder: of this package
-    reached: called with a clause on what the script is about to do, before it does that
+    folder: the folder of this package
+    reached: called with a clause that describes the script's next action, before that action
     imported: called with the file of each module that has been imported
     seconds: CPU time of the imports so far, by package
     """
@@ -104,7 +104,7 @@ class Gate:
             sys.setprofile(self._profile)
 
     def _profile(self, frame: FrameType, event: str, function: Any) -> None:
-        if not self._is_open:  # another thread has closed it
+        if not self._is_open:  # another thread has closed the gate
             sys.setprofile(None)
         elif event == "c_call":
             self._native(frame, function.__module__ or "", function.__qualname__, function.__self__)

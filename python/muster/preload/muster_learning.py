@@ -1,6 +1,6 @@
-"""Writes down what a rank imports, for the parent of later ranks.
+"""Records the imports of a rank, for the parent of later ranks.
 
-It uses no audit hook. Python cannot remove one, and calls it for each `id()`, and so for each hash of a tensor.
+No audit hook is used: Python cannot remove such a hook, and calls it for each `id()`, and so for each hash of a tensor.
 """
 
 from __future__ import annotations
@@ -75,14 +75,14 @@ def on_module(action: Callable[[Any, Any], None]) -> None:
 
 
 def importers() -> list[str]:
-    """The libraries that are being imported at this moment, except the known ones and the frameworks."""
-    found = []
+    """The libraries that are being imported at this moment, except the known libraries and the frameworks."""
+    names = []
     frame: Any = sys._getframe(1)
     while frame:
         if frame.f_code.co_name == "<module>" and place_of(frame.f_code.co_filename).startswith("libraries "):
-            found.append(package(str(frame.f_globals.get("__name__"))))
+            names.append(package(str(frame.f_globals.get("__name__"))))
         frame = frame.f_back
-    return [name for name in found if name not in CORE and not framework(name) and name != "__main__"]
+    return [name for name in names if name not in CORE and not framework(name) and name != "__main__"]
 
 
 def clearing(frame: Any) -> bool:
@@ -98,8 +98,8 @@ def begin(path: str) -> None:
     """From now on a line is added for each module that is imported, in that order, for each environment variable that is
     changed, for each folder that is inserted into `sys.path`, and for each library that is the first to import a framework."""
     main = os.getpid()
-    told: set[str] = set()
-    files = {os.path.join(os.path.dirname(__file__), "sitecustomize.py")}  # it imports the user's
+    written: set[str] = set()
+    files = {os.path.join(os.path.dirname(__file__), "sitecustomize.py")}  # that file imports the user's `sitecustomize`
     getpid, open_file, write, close = os.getpid, os.open, os.write, os.close  # also while Python ends
     flags = os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC
 
@@ -107,13 +107,13 @@ def begin(path: str) -> None:
     original = list(sys.path)
     folders = list(original)
     variables: set[tuple[str, str]] = set()
-    cleared: dict[bytes, bytes | None] = {}  # what `os.environ.clear` has removed
+    cleared: dict[bytes, bytes | None] = {}  # the variables that `os.environ.clear` has removed
     last = "-"  # the module that was imported last
 
     plain_putenv, plain_unsetenv = os.putenv, os.unsetenv
 
     def note_module(spec: Any, frame: Any) -> None:
-        is_imported = False  # else it runs as `__main__`, or was loaded by its path
+        is_imported = False  # otherwise the module runs as `__main__`, or was loaded by its path
         while frame and frame.f_code.co_filename.startswith("<frozen importlib"):
             is_imported = is_imported or frame.f_code.co_name == "_load_unlocked"
             frame = frame.f_back
@@ -141,7 +141,7 @@ def begin(path: str) -> None:
     def note_import(name: str) -> None:
         nonlocal last
         note_folders()
-        if name and "import " + name not in told:
+        if name and "import " + name not in written:
             last = name
             tell("import " + name)
             for outer in importers() if name in FRAMEWORKS else ():
@@ -161,9 +161,9 @@ def begin(path: str) -> None:
                     tell("path " + os.path.abspath(folder))
 
     def tell(line: str) -> None:
-        if not line or line in told or getpid() != main:
+        if not line or line in written or getpid() != main:
             return
-        told.add(line)
+        written.add(line)
         try:
             file = open_file(path, flags)
         except OSError:

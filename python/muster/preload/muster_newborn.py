@@ -1,4 +1,4 @@
-"""From a fork of a parent to a process that looks as if Python had just been started for it."""
+"""Turns a fork of a parent into a process that looks as if Python had just been started for it."""
 
 from __future__ import annotations
 
@@ -13,17 +13,17 @@ import muster_repairs
 import muster_stack
 from muster_frames import Link
 
-ENVIRONMENT_START = 47  # in /proc/self/stat, behind the name
+ENVIRONMENT_START = 47  # in /proc/self/stat, after the name
 MARK = b"MUSTER_LAUNCH="
 ROOM = b"MUSTER_ROOM="
 FRESH = (0x80000000, 623)  # first word and place of a generator that numpy has seeded from the system
-CHOSEN_SEED_MAX = 1 << 32  # PyTorch draws greater ones from the system
+CHOSEN_SEED_MAX = 1 << 32  # PyTorch draws greater seeds from the system
 PATIENCE_SECONDS = 5.0
 PRINTED_BYTES_MAX = 1 << 20
 
 
 def adopt(agent: int) -> None:
-    """Returns when the agent is the parent of this process, as of every rank."""
+    """Returns when the agent is the parent of this process, as it is of every rank."""
     end = time.monotonic() + PATIENCE_SECONDS
     while os.getppid() != agent:
         if time.monotonic() > end:
@@ -32,7 +32,7 @@ def adopt(agent: int) -> None:
 
 
 def streams(opened: list[int], printed: list[bytes]) -> None:
-    """Standard output and error, which begin with what imports have printed in the parent."""
+    """Sets standard output and error, which begin with the output of the imports in the parent."""
     for number, (file, text) in enumerate(zip(opened, printed), start=1):
         os.dup2(file, number)
         os.close(file)
@@ -41,12 +41,12 @@ def streams(opened: list[int], printed: list[bytes]) -> None:
 
 
 def redirect(files: list[str]) -> None:
-    """Standard output and error go on in these files, which begin with what this process has printed."""
+    """Standard output and error continue in these files, which begin with this process's output so far."""
     streams([_open_log(file) for file in files], printed_so_far())
 
 
 def printed_so_far() -> list[bytes]:
-    """To standard output and error."""
+    """The bytes that this process has printed to standard output and error."""
     return [_printed(stream) for stream in (1, 2)]
 
 
@@ -66,8 +66,8 @@ def _open_log(file: str) -> int:
 
 
 def imprint(mark: str, variables: dict[str, str]) -> None:
-    """Writes the mark and the variables of this process where others read them: /proc/PID/environ shows the
-    memory in which the parent got its own."""
+    """Writes the mark and the variables of this process where other processes read them: /proc/PID/environ shows the
+    memory in which the parent got its environment."""
     with open("/proc/self/environ", "rb") as file:
         block = b"\0" + file.read()
     with open("/proc/self/stat", "rb") as file:
@@ -90,7 +90,7 @@ def imprint(mark: str, variables: dict[str, str]) -> None:
 
 
 def draw_anew() -> None:
-    """What each interpreter draws or reads for itself as modules are loaded. `random` does so by itself."""
+    """Renews the seeds, keys and times that each interpreter gets as modules are loaded. `random` reseeds itself after a fork."""
     numbers = sys.modules.get("numpy.random.mtrand")
     if numbers:
         _, words, place, *_ = numbers.get_state()
@@ -120,7 +120,7 @@ def _reseed_sympy() -> None:
 
 
 def _renew_template_folder() -> None:
-    """Older PyTorch creates a temporary folder at import. The first rank to end would delete it for all."""
+    """Older PyTorch creates a temporary folder at import. The first rank to end would delete the folder for all ranks."""
     templates = getattr(sys.modules.get("torch.distributed.nn.jit.instantiator"), "__dict__", {})
     shared = templates.get("_TEMP_DIR")
     if shared:
@@ -131,12 +131,12 @@ def _renew_template_folder() -> None:
 
 
 def begin(place: str, order: list[str], printed: list[bytes], changed: dict[str, str | None]) -> tuple[Link, dict[str, str]] | None:
-    """Returns when the agent knows this process and says that it may go on; else the process ends.
+    """Returns when the agent knows this process and lets it continue; otherwise the process ends.
 
     A spare gets its link to the agent, and the variables that it has been given.
 
     place: socket of the agent
-    printed: what imports have printed, to both streams
+    printed: the output of the imports, on both streams
     changed: variables that imports have set, or removed
     """
     mark, _, agent, learning, out, err, arguments, *words = order

@@ -1,4 +1,4 @@
-"""The parent of ranks: imports what they will import, then forks one at each order."""
+"""The parent of ranks: imports the modules that the ranks will import, then forks a rank at each command."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from muster_spare import Spare
 
 HAS_STARTED = muster_startup.announce()  # now, so that `sitecustomize` withdraws the modules that this needs
 
-spare: Spare | None = None  # in a forked process that is one
+spare: Spare | None = None  # set in a forked process that is a spare
 
 
 def serve(place: str, folder: str) -> None:
@@ -29,7 +29,7 @@ def serve(place: str, folder: str) -> None:
         sys.excepthook(*sys.exc_info())
         os._exit(1)
     if problem:
-        raise problem  # of the user's `sitecustomize`: Python says so, or takes it for absent
+        raise problem  # from the user's `sitecustomize`: Python prints the error, or takes the module for absent
 
 
 def _serve(link: Link, place: str, folder: str) -> BaseException | None:
@@ -44,14 +44,14 @@ def _serve(link: Link, place: str, folder: str) -> BaseException | None:
     problem = loading.load(program, names.split())
     printed, changed = _report(link, loading, before)
     while True:
-        order = link.receive()
-        if not order:
+        command = link.receive()
+        if not command:
             os._exit(0)
-        outdated = loading.outdated() if order[1] else ""
+        outdated = loading.outdated() if command[1] else ""
         if outdated:
             link.send("outdated", outdated)
-        elif order[0] == "more":
-            if not loading.load_more(order[2].split()):
+        elif command[0] == "more":
+            if not loading.load_more(command[2].split()):
                 _end(link, "outdated", program)
             printed, changed = _report(link, loading, before)
         elif _fork():
@@ -59,16 +59,16 @@ def _serve(link: Link, place: str, folder: str) -> BaseException | None:
             loading.undo_script()
             loading.draws.reseed()
             try:
-                waiting = muster_newborn.begin(place, order, printed, changed)
+                waiting = muster_newborn.begin(place, command, printed, changed)
             except OSError as trouble:
-                Link(place).send("failed", order[0], str(trouble))
+                Link(place).send("failed", command[0], str(trouble))
                 os._exit(1)
             spare = Spare(*waiting, folder) if waiting else None
             return problem
 
 
 def _report(link: Link, loading: Loading, before: dict[str, str]) -> tuple[list[bytes], dict[str, str | None]]:
-    """Tells the agent how the imports have ended. Returns what they have printed, and the variables that they have changed."""
+    """Tells the agent how the imports have ended. Returns their output, and the variables that they have changed."""
     if loading.unsafe:
         _end(link, "unsafe", *(f"{name} {why}" for name, why in loading.unsafe.items()))
     after = dict(os.environ)
@@ -78,13 +78,13 @@ def _report(link: Link, loading: Loading, before: dict[str, str]) -> tuple[list[
         if stream:
             stream.flush()
     printed = muster_newborn.printed_so_far()
-    gc.freeze()  # a collection in a rank would write to all that it shares
+    gc.freeze()  # a garbage collection in a rank would write to all shared pages
     link.send("ready", *(f"{name} {why}" for name, why in loading.skipped.items()))
     return printed, changed
 
 
 def _end(link: Link, *words: str) -> None:
-    """Waits until the agent has read the last words. It might otherwise notice the exit first, and take it for a failure."""
+    """Waits until the agent has read the last message. The agent might otherwise notice the exit first, and take it for a failure."""
     link.send(*words)
     while link.receive():
         pass
@@ -92,7 +92,7 @@ def _end(link: Link, *words: str) -> None:
 
 
 def _fork() -> bool:
-    """Whether this is the new process. Its parent, which ends at once, leaves it to the agent."""
+    """Whether this is the new process. An intermediate process ends at once, so that the agent adopts the new process."""
     between = os.fork()
     if between:
         os.waitpid(between, 0)

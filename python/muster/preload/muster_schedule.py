@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from muster_source import Source, Step
 
     class Loading(Protocol):
-        """What performs the schedule; `muster_loading` describes the members."""
+        """The object that performs the schedule; `muster_loading` describes the members."""
 
         draws: Draws
         nested: list[list[str]]
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 
 HEAVY = ("numpy", "torch")
-# Their import asks whether the root logger has a handler.
+# The import of these packages asks whether the root logger has a handler.
 LIGHTNING = ("lightning", "lightning_fabric", "pytorch_lightning")
 
 
@@ -41,10 +41,10 @@ class Schedule:
     """Follows the steps of the script.
 
     Any library is shared while the script has only imported, defined, set environment variables and done routine work. The known
-    libraries and the frameworks are also shared after its other setup, and so are the parts of them that load on first use.
+    libraries and the frameworks are also shared after the script's other setup, and so are the parts of them that load on first use.
 
-    modules: what an earlier start has imported, in that order
-    writes: environment variables that it has changed, each as writer (`own` or `library`), name, and the module imported last
+    modules: the modules that an earlier start has imported, in that order
+    writes: the variables that the earlier start has changed, each as writer (`own` or `library`), name, and the module imported last
     """
 
     def __init__(self, loading: Loading, source: Source, modules: list[str], writes: list[list[str]]) -> None:
@@ -87,7 +87,7 @@ class Schedule:
         return True
 
     def load_late(self) -> None:
-        """Loads what the script imports on first use."""
+        """Loads the modules that the script imports on first use."""
         self._loading.used = set(self._source.variables)
         self._load_frameworks(len(self._modules))
         self._vary_before(len(self._modules))
@@ -104,7 +104,7 @@ class Schedule:
                 self._loading.share(name, ())
 
     def _obstacle(self, top: str) -> str:
-        """Why a framework is left to the ranks. A library that imports it may prepare for that, as Unsloth does."""
+        """Why a framework is left to the ranks. A library that imports the framework may prepare for that import, as Unsloth does."""
         for inner, outer in self._loading.nested:
             if inner == top and outer not in sys.modules and top not in sys.modules:
                 self._withheld.setdefault(top, f"it is imported by {outer}, which is not preloaded")
@@ -171,12 +171,12 @@ class Schedule:
             if not loaded:
                 self._leave(step, at, obstacle)
         elif step.kind == MAY_IMPORT:
-            self._unsure = True  # it is loaded with the late ones
+            self._unsure = True  # `load_late` loads this framework
         elif not self._loading.share(step.name, step.value) and not loaded:
             self._leave(step, at, "")
 
     def _leave(self, step: Step, at: int, reason: str) -> None:
-        """Leaves a library to the ranks. What it does at import is unknown, and may matter to later ones."""
+        """Leaves a library to the ranks. The effects of its import are unknown, and may matter to later libraries."""
         if reason and self._loading.installed(step.name):
             self.skipped.setdefault(package(step.name), reason)
         self._setup = self._setup or f"it is imported after {package(step.name)}, which is not preloaded"
@@ -189,7 +189,7 @@ class Schedule:
             self.skipped.setdefault(package(name), self._unknown)
 
     def _load_beneath(self, step: Step, at: int) -> None:
-        """PyTorch and NumPy, where a library that is not shared has been the first to import them."""
+        """Loads PyTorch and NumPy, where a library that is not shared has been the first to import them."""
         if "torch" in sys.modules:
             return
         begin = self._packages[package(step.name)]
@@ -208,7 +208,7 @@ class Schedule:
                 self._load_known(name, ())
 
     def _vary_before(self, position: int) -> None:
-        """Variables that an earlier start has changed by then, in a way that neither the source nor the shared imports show."""
+        """Marks the variables that an earlier start has changed by then, in a way that neither the source nor the shared imports show."""
         for after, writer, name in self._writes:
             explained = self._assigned if writer == "own" else self._loading.written
             if after < position and name not in explained:

@@ -20,10 +20,10 @@ if TYPE_CHECKING:
 
 
 class Spare:
-    """It knows its rank and the size of the job, but not the variables that differ between two starts, such as `MASTER_PORT`.
+    """A spare knows its rank and the size of the job, but not the variables that differ between two starts, such as `MASTER_PORT`.
 
-    variables: those of the rank, as the agent has given them
-    folder: of this package
+    variables: the rank's variables, as the agent has given them
+    folder: the folder of this package
     form: under `muster._launch`, the place of the rank in its group as JSON; else empty
     """
 
@@ -59,7 +59,7 @@ class Spare:
             self.wait(f"it uses {variable}")
 
     def _iterated(self) -> list[Probe]:
-        """A library may look through the variables, as long as it keeps none of the unknown ones."""
+        """A library may look through the variables, as long as it keeps none of the unknown variables."""
         if self._gate.in_script():
             self.wait("it reads all variables")
         probes = [Probe.of(variable) for variable in self._unknown] if self._waits else []
@@ -75,7 +75,7 @@ class Spare:
         self._stamps.setdefault(file, _stamp(file))
 
     def wait(self, reason: str) -> None:
-        """Returns when this process has become the rank; else it ends. Every thread that gets here waits."""
+        """Returns when this process has become the rank; otherwise the process ends. Every thread that gets here waits."""
         if not self._waits or os.getpid() != self._process:
             return
         with self._lock:
@@ -94,8 +94,8 @@ class Spare:
         self._note(getattr(sys.modules["__main__"], "__file__", ""))  # `-m` runs a module without importing it
         folders = {folder: _stamp(folder) for folder in sys.path if isinstance(folder, str)}
         self._link.send("ready", reason, *(f"{package} {seconds:.3f}" for package, seconds in self._gate.seconds.items()))
-        order = self._link.receive()
-        if not order:
+        command = self._link.receive()
+        if not command:
             os._exit(0)
         changed = next((file for file, stamp in self._stamps.items() if _stamp(file) != stamp), "")
         changed = changed or next((folder for folder, stamp in folders.items() if _is_installed(folder) and _stamp(folder) != stamp), "")
@@ -103,7 +103,7 @@ class Spare:
         if changed or self._link.receive() != ["go"]:
             os._exit(0)
         self._link.close()
-        out, err, *variables = order
+        out, err, *variables = command
         redirect([out, err])
         given = dict(variable.split("=", 1) for variable in variables)
         muster_variables.unwatch()

@@ -7,17 +7,17 @@ import faulthandler
 import os
 
 SIGNAL = 40  # a real-time signal with no other known use; the agent first checks that it is handled
-STDERR = 2  # a file of the agent; one more would be seen by scripts that look at what is open
+STDERR = 2  # a file of the agent; a further descriptor would be seen by scripts that list their open files
 
 
 def begin() -> None:
-    """From now on the signal has all threads written to standard error, as SIGQUIT has those of a JVM."""
-    if _signal.getsignal(SIGNAL) == _signal.SIG_DFL:  # else the script has a use for it
+    """From now on the signal dumps the stacks of all threads to standard error, as SIGQUIT does in a JVM."""
+    if _signal.getsignal(SIGNAL) == _signal.SIG_DFL:  # otherwise the script uses the signal
         faulthandler.register(SIGNAL, file=STDERR, all_threads=True)
 
 
 def begin_apart() -> None:
-    """For a rank that has the agent's socket open anyway: the stacks go to a deleted file beside it instead of the rank's log."""
+    """For a rank that has the agent's socket open anyway: the stacks go to a deleted file in the socket's folder, not to the rank's log."""
     try:
         path = os.path.join(os.path.dirname(os.environ["MUSTER_SOCKET"]), f"muster-stack-{os.getpid()}")
         file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)

@@ -1,7 +1,7 @@
 """Lets native libraries in a parent see that Python has started.
 
 From 3.15 on, `Py_IsInitialized` is false until `sitecustomize` has returned, and a parent lives inside that import. PyTorch then
-leaves out references to tensors, and a rank aborts when it frees one. Earlier Pythons had set the flag by then.
+leaves out references to tensors, and a rank aborts when it frees a tensor. Earlier Pythons had set the flag by then.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ FINALIZING_AT = 32  # the entry of CPython's table for debuggers (PEP 768) with 
 
 
 def announce() -> bool:
-    """Sets the flag. Returns False if this Python keeps it elsewhere, and changes nothing then."""
+    """Sets the flag. Returns False if this Python keeps the flag elsewhere, and changes nothing then."""
     if sys.version_info < (3, 15):
         return True
     try:

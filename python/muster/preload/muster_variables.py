@@ -1,4 +1,4 @@
-"""Which modules look at environment variables while they are imported."""
+"""Finds the modules that look at environment variables while they are imported."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ TYPE_CHECKING = False  # a script is to find no module loaded for our sake
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-# They hand the environment on to programs that they start.
+# These modules hand the environment on to programs that they start.
 HANDING_ON = ("ctypes.util", "subprocess", "platform", "sysconfig", "distutils.spawn")
 
 
@@ -80,7 +80,7 @@ def watch(read: Callable[[str], None], write: Callable[[str], None], iterate: Ca
 
 
 def unwatch() -> None:
-    """As Python had it."""
+    """Gives `os.environ` a plain dict again."""
     _put(dict(_data().items()))
 
 
