@@ -9,6 +9,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -55,6 +56,14 @@ final class PeersCommand extends TestbedCommand {
       description = "Timed steps before the kill, a multiple of 10. Default: 30.")
   private int steps = 30;
 
+  @Option(
+      names = "--muster-steps",
+      paramLabel = "N",
+      description =
+          "The same for Muster, whose snapshots are rarer than the other systems' saves. Default:"
+              + " 600.")
+  private int musterSteps = 600;
+
   @Option(names = "--runs", paramLabel = "N", description = "Runs of each system. Default: 1.")
   private int runs = 1;
 
@@ -63,8 +72,10 @@ final class PeersCommand extends TestbedCommand {
 
   @Override
   protected boolean measure() throws IOException, InterruptedException {
-    if (runs < 1 || steps < 1 || steps % PeersBench.ROUND_STEPS != 0) {
-      throw UserError.usage("--runs must be at least 1, and --steps a positive multiple of 10");
+    if (runs < 1
+        || IntStream.of(steps, musterSteps).anyMatch(n -> n < 1 || n % PeersBench.ROUND_STEPS != 0)) {
+      throw UserError.usage(
+          "--runs must be at least 1, and --steps and --muster-steps positive multiples of 10");
     }
     if (!SCRIPTS.keySet().containsAll(scripts)) {
       throw UserError.usage("--scripts takes loop and trainer, not " + String.join(",", scripts));
@@ -77,9 +88,13 @@ final class PeersCommand extends TestbedCommand {
     say(
         "first step; mean and CPU time of "
             + steps
-            + " calm steps over plain torchrun's; their peak"
+            + " calm steps ("
+            + musterSteps
+            + " for Muster) over plain torchrun's; their peak"
             + " host memory; SIGKILL to the next new step on all ranks that go on");
-    var bench = new PeersBench(testbed, steps, this::say);
+    var bench =
+        new PeersBench(
+            testbed, system -> system == Contender.MUSTER ? musterSteps : steps, this::say);
     boolean good = true;
     for (var script : scripts.stream().distinct().toList()) {
       try {

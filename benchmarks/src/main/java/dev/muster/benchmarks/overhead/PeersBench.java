@@ -7,9 +7,11 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
+import java.util.function.ToIntFunction;
 
 /** Runs each system in turns with plain torchrun, and then kills one of its ranks. */
 public final class PeersBench {
@@ -26,13 +28,13 @@ public final class PeersBench {
 
   private final List<PeerResult> results = new ArrayList<>();
   private final Testbed testbed;
-  private final int calmSteps;
+  private final ToIntFunction<Contender> calmSteps;
   private final Consumer<String> out;
   private boolean isComplete = true;
   private boolean hasMusterFailed;
 
-  /** The number of calm steps is a multiple of {@link #ROUND_STEPS}. */
-  public PeersBench(Testbed testbed, int calmSteps, Consumer<String> out) {
+  /** Each system's number of calm steps is a multiple of {@link #ROUND_STEPS}. */
+  public PeersBench(Testbed testbed, ToIntFunction<Contender> calmSteps, Consumer<String> out) {
     this.testbed = testbed;
     this.calmSteps = calmSteps;
     this.out = out;
@@ -46,19 +48,22 @@ public final class PeersBench {
     try (var baseline = testbed.startBaseline(workload)) {
       double first = baseline.firstStep();
       var steps = new ArrayList<Double>();
-      while (baseline.step() < WARM_UP_STEPS + calmSteps) {
-        steps.addAll(baseline.train(1));
+      var weights = new HashMap<Integer, Weights>();
+      for (int killStep : contenders.stream().map(this::killStep).sorted().distinct().toList()) {
+        while (baseline.step() < killStep) {
+          steps.addAll(baseline.train(1));
+        }
+        var beforeKill = baseline.weights();
+        baseline.train(STEPS_AFTER_KILL);
+        weights.put(killStep, new Weights(beforeKill, baseline.weights()));
       }
       out.accept(PeerResult.baselineRow(first, Median.of(steps), baseline.peak().resident()));
-      var beforeKill = baseline.weights();
-      baseline.train(STEPS_AFTER_KILL);
-      var weights = new Weights(beforeKill, baseline.weights());
       for (var contender : contenders) {
         var obstacle = contender.obstacle(workload);
         if (obstacle.isPresent()) {
           out.accept(PeerResult.absentRow(contender, obstacle.get()));
         } else {
-          repeat(workload, contender, repeats, baseline, weights);
+          repeat(workload, contender, repeats, baseline, weights.get(killStep(contender)));
         }
       }
     }
@@ -77,6 +82,10 @@ public final class PeersBench {
   /** Returns the SVG of all results so far, if there are any. */
   public Optional<String> chart() {
     return results.isEmpty() ? Optional.empty() : Optional.of(PeersChart.svg(results));
+  }
+
+  private int killStep(Contender contender) {
+    return WARM_UP_STEPS + calmSteps.applyAsInt(contender);
   }
 
   private void repeat(
@@ -121,7 +130,7 @@ public final class PeersBench {
     baseline.train(1); // it has been idle for long
     var turns = new Turns(baseline, job);
     var rounds = new ArrayList<Round>();
-    while (job.step() < WARM_UP_STEPS + calmSteps) {
+    while (job.step() < killStep(contender)) {
       rounds.add(turns.round(ROUND_STEPS, 1));
     }
     notes.add(
@@ -131,7 +140,7 @@ public final class PeersBench {
                 rounds, round -> round.candidate().seconds(), round -> round.baseline().seconds()),
             turns.disturbance()));
     if (contender == Contender.MUSTER) {
-      notes.add(SelfReport.snapshots(job));
+      notes.add(SelfReport.snapshots(job) + "; " + SelfReport.intervals(job));
       notes.add(format("%.2f GB without lazily freed pages", job.peak().needed() / 1e9));
     }
     long peakBytes = job.peak().resident();

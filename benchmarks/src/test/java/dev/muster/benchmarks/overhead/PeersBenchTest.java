@@ -39,7 +39,7 @@ class PeersBenchTest {
     Files.setPosixFilePermissions(launcher, PosixFilePermissions.fromString("rwx------"));
     var lines = new ArrayList<String>();
     var testbed = new Testbed(launcher.toString(), "muster", folder);
-    var bench = new PeersBench(testbed, 2 * PeersBench.ROUND_STEPS, lines::add);
+    var bench = new PeersBench(testbed, _ -> 2 * PeersBench.ROUND_STEPS, lines::add);
 
     bench.measure(Workload.MLP_LOOP, List.of(Contender.TORCHRUN), 1);
 
