@@ -73,7 +73,8 @@ final class PeersCommand extends TestbedCommand {
   @Override
   protected boolean measure() throws IOException, InterruptedException {
     if (runs < 1
-        || IntStream.of(steps, musterSteps).anyMatch(n -> n < 1 || n % PeersBench.ROUND_STEPS != 0)) {
+        || IntStream.of(steps, musterSteps)
+            .anyMatch(n -> n < 1 || n % PeersBench.ROUND_STEPS != 0)) {
       throw UserError.usage(
           "--runs must be at least 1, and --steps and --muster-steps positive multiples of 10");
     }

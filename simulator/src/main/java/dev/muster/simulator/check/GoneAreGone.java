@@ -15,6 +15,7 @@ final class GoneAreGone extends Invariant {
   private static final class Reach {
     private int hindrances; // a host may be cut off in several ways at once
     private long reachedAgainNs = Long.MIN_VALUE;
+    private boolean hasLostAgent; // by going down since that agent registered
   }
 
   private final Map<String, Reach> hosts = new HashMap<>();
@@ -33,6 +34,7 @@ final class GoneAreGone extends Invariant {
   @Override
   public void hostDown(long nowNs, int node) {
     changed(nowNs, node, false);
+    hosts.get("n" + node).hasLostAgent = true;
   }
 
   @Override
@@ -42,11 +44,16 @@ final class GoneAreGone extends Invariant {
 
   @Override
   public void noted(long nowNs, Observation observation) {
-    if (observation.topic().equals("node.lost")
+    var node = String.valueOf(observation.fields().get("node"));
+    var host = hosts.get(node);
+    if (observation.topic().equals("node.registered") && host != null) {
+      host.hasLostAgent = false;
+    } else if (observation.topic().equals("node.lost")
         && String.valueOf(observation.fields().get("reason")).contains("does not answer")) {
-      var node = String.valueOf(observation.fields().get("node"));
-      var host = hosts.get(node);
-      if (host == null || host.hindrances == 0 && nowNs - host.reachedAgainNs > MOMENT_NS) {
+      if (host == null
+          || !host.hasLostAgent
+              && host.hindrances == 0
+              && nowNs - host.reachedAgainNs > MOMENT_NS) {
         violated(nowNs, "declared dead although other nodes reach its host: node=" + node);
       }
     }

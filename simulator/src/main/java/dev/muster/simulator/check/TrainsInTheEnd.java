@@ -15,6 +15,7 @@ final class TrainsInTheEnd extends Capacity {
   private boolean trains;
   private boolean asked; // to end
   private long anomalyNs = -1;
+  private boolean hasMetDamage; // in a restore since the last group trained
   private Result result; // null while the job goes on
 
   TrainsInTheEnd(Bounds bounds, int slots, int minWorkers) {
@@ -25,6 +26,7 @@ final class TrainsInTheEnd extends Capacity {
   @Override
   public void trains(long nowNs, long generation, long startStep) {
     trains = true;
+    hasMetDamage = false;
   }
 
   @Override
@@ -32,13 +34,18 @@ final class TrainsInTheEnd extends Capacity {
     trains = false;
   }
 
-  /** An anomaly may exhaust a budget long after its fault has struck. */
+  /**
+   * An anomaly may exhaust a budget long after its fault has struck, and a restore may find a
+   * damaged state as late.
+   */
   @Override
   public void noted(long nowNs, Observation note) {
     if (note.topic().startsWith(Anomaly.TOPIC)) {
       anomalyNs = nowNs;
+    } else if (note.topic().equals("restore.failed")) {
+      hasMetDamage |= note.text().contains("damaged");
     } else if (note.topic().equals("job.ending")) {
-      asked |= nowNs == anomalyNs;
+      asked |= nowNs == anomalyNs || hasMetDamage && note.text().contains("cannot resume");
     }
   }
 

@@ -27,7 +27,7 @@ class RandomCheckpointsTest {
    * not got to a shard of their new group were taken for whole in the next (910094).
    */
   @ParameterizedTest
-  @ValueSource(longs = {38, 88, 957, 910094})
+  @ValueSource(longs = {38, 88, 672, 957, 1390, 1639, 1808, 910094})
   void givenASeedThatFoundAFault_whenPlayed_thenItIsMended(long seed) {
     holds(seed);
   }
