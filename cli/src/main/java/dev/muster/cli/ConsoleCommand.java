@@ -116,7 +116,8 @@ final class ConsoleCommand implements Callable<Integer> {
   private static Path redirectPage(Path folder, String url) throws IOException {
     var redirectPage = folder.resolve(REDIRECT_PAGE);
     RunFiles.writeText(
-        redirectPage, "<!doctype html><meta http-equiv=\"refresh\" content=\"0;url=" + url + "\">\n");
+        redirectPage,
+        "<!doctype html><meta http-equiv=\"refresh\" content=\"0;url=" + url + "\">\n");
     return redirectPage;
   }
 

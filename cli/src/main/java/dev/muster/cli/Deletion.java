@@ -27,9 +27,14 @@ record Deletion(String text, Action action) {
   /** Returns the deletion of the checkpoints that were set aside, and are not marked to keep. */
   static List<Deletion> ofSetAside(CheckpointFolder folder) throws IOException {
     var setAsideCheckpoints = new Catalog(folder.storage()).listSetAside();
-    var kept = setAsideCheckpoints.stream().filter(each -> each.mark() == Mark.USER).map(SetAside::step).toList();
+    var kept =
+        setAsideCheckpoints.stream()
+            .filter(each -> each.mark() == Mark.USER)
+            .map(SetAside::step)
+            .toList();
     var deletion =
-        setAside(folder, setAsideCheckpoints.stream().filter(each -> each.mark() != Mark.USER).toList());
+        setAside(
+            folder, setAsideCheckpoints.stream().filter(each -> each.mark() != Mark.USER).toList());
     return kept.isEmpty()
         ? List.of(deletion)
         : List.of(deletion, new Deletion("set aside, and marked to keep: steps " + kept, null));

@@ -88,7 +88,9 @@ final class JobInputs {
     }
   }
 
-  /** Returns the digests that {@link #publish} has stored; empty for a run of an earlier release. */
+  /**
+   * Returns the digests that {@link #publish} has stored; empty for a run of an earlier release.
+   */
   static String stored(RendezvousStore store) throws IOException {
     return store.kept(STORED).map(bytes -> new String(bytes, US_ASCII)).orElse("");
   }

@@ -53,7 +53,9 @@ final class MeshSetting {
     }
   }
 
-  /** Programs choose their axes' names, so no plain list is refused. The master reports the axes. */
+  /**
+   * Programs choose their axes' names, so no plain list is refused. The master reports the axes.
+   */
   private static Mesh read(String text) {
     if (!Mesh.isLiteral(text)) {
       return Mesh.typed(text);

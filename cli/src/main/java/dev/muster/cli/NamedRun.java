@@ -232,7 +232,9 @@ record NamedRun(
   /** A scheduler repeats exit code 75 without end, so only a transient error gets it. */
   private UserError unusable(RendezvousStore store, IOException cause, boolean mayBeTransient) {
     var message = "cannot use the run's storage: place=%s cause=%s".formatted(store.place(), cause);
-    return mayBeTransient && setting.retries() ? UserError.requeue(message) : UserError.usage(message);
+    return mayBeTransient && setting.retries()
+        ? UserError.requeue(message)
+        : UserError.usage(message);
   }
 
   /** Refuses a line whose name, checkpoint location or job belongs to another run. */
@@ -278,8 +280,9 @@ record NamedRun(
   }
 
   /**
-   * Refuses a start while a deleted run still has an agent, which would write its checkpoints to the new run's location. The record is read again
-   * because another node on this host may just have begun the run.
+   * Refuses a start while a deleted run still has an agent, which would write its checkpoints to
+   * the new run's location. The record is read again because another node on this host may just
+   * have begun the run.
    */
   private void refuseBesideDeletedRun(RunPointer pointer) throws IOException {
     var folder = pointer.nodeFolder(home, new NodeId(NodeNames.preferred(setting.nodeName())));

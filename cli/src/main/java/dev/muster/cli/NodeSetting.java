@@ -68,8 +68,8 @@ record NodeSetting(
 
   /**
    * Returns what to expect of other nodes. Under Slurm or ssh all nodes start at once, so no node
-   * begins the run before it has seen another. Elsewhere nodes may start far apart, and only node 0 may begin
-   * alone.
+   * begins the run before it has seen another. Elsewhere nodes may start far apart, and only node 0
+   * may begin alone.
    */
   Applicant.Expected expected() {
     var overSsh =

@@ -124,8 +124,8 @@ final class ProgramFlags {
   }
 
   /**
-   * Returns the program's traits with its kernels. All layouts of a table get the same kernels, so that they
-   * compare fairly.
+   * Returns the program's traits with its kernels. All layouts of a table get the same kernels, so
+   * that they compare fairly.
    *
    * @param zero the stage that is asked for, or null
    */

@@ -37,8 +37,8 @@ record RunLine(List<String> flags, List<String> command) {
           "--run-dir");
 
   /**
-   * Lets a command's own flags stand among the flags of {@code muster run}. All other words become its
-   * positional parameters, from which {@link #of} makes the line.
+   * Lets a command's own flags stand among the flags of {@code muster run}. All other words become
+   * its positional parameters, from which {@link #of} makes the line.
    */
   static final class Splitter implements IParameterPreprocessor {
     @Override

@@ -24,8 +24,8 @@ import java.util.function.Consumer;
 import java.util.stream.Gatherers;
 
 /**
- * Removes Muster's files of a run, apart from the checkpoints. A script may write into the run's folders too,
- * so only files with Muster's names are deleted there.
+ * Removes Muster's files of a run, apart from the checkpoints. A script may write into the run's
+ * folders too, so only files with Muster's names are deleted there.
  *
  * @param run empty if this host knows no run of these checkpoints
  */

@@ -28,7 +28,10 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Timeout(Await.TEST_SECONDS)
 @Tag("gpus")
 class GpuRecoveryTest {
-  /** This limit is no claim of speed: it is less than the minute for which PyTorch's watchdog can sleep. */
+  /**
+   * This limit is no claim of speed: it is less than the minute for which PyTorch's watchdog can
+   * sleep.
+   */
   private static final double WITHOUT_WATCHDOG_MS = 45_000;
 
   /** Working directory and cache of all runs, so that preload records the imports once. */

@@ -16,9 +16,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/**
- * The host memory that a large state takes, as docs/reference/saved-state.md calculates it.
- */
+/** The host memory that a large state takes, as docs/reference/saved-state.md calculates it. */
 @Timeout(Await.TEST_SECONDS)
 @Tag("scripts")
 class HostMemoryTest {

@@ -62,7 +62,10 @@ class MegatronLmTest {
     assertThat(traps).allSatisfy(trap -> assertThat(runs.file(trap)).doesNotExist());
   }
 
-  /** Only Megatron's own saves make snapshots here. Megatron without Muster resumes from one of them. */
+  /**
+   * Only Megatron's own saves make snapshots here. Megatron without Muster resumes from one of
+   * them.
+   */
   @ParameterizedTest
   @RoutineCases(2)
   @ValueSource(strings = {"0.17", "0.21"})

@@ -101,8 +101,9 @@ public record RunEvidence(
   }
 
   /**
-   * Returns the levels of its recoveries, and "shrink" or "grow" if the run did so and kept its state. Only
-   * groups that train count: any other group may have a rank that is about to end with its former group.
+   * Returns the levels of its recoveries, and "shrink" or "grow" if the run did so and kept its
+   * state. Only groups that train count: any other group may have a rank that is about to end with
+   * its former group.
    */
   private Set<String> outcomes() {
     var outcomes = new TreeSet<String>();

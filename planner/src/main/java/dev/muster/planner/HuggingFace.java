@@ -187,7 +187,9 @@ public final class HuggingFace {
     boolean lacksVision = family.is("optional-tower") && !root.value("vision_config").isObject();
     boolean tied = root.flag(TIED) || family.is("inherits-tie") && text.flag(TIED);
     long visionParameters =
-        lacksVision ? 0 : VisionTowers.parameters(root, part(root, "vision"), text.size("hidden_size"));
+        lacksVision
+            ? 0
+            : VisionTowers.parameters(root, part(root, "vision"), text.size("hidden_size"));
     var model = new FamilyCount(text, architecture).spec(tied, visionParameters);
     if (tied && !json.has(TIED) && !text.flag(TIED)) {
       noteOutputLayer(model);

@@ -169,8 +169,7 @@ final class Leadership implements SharedLog.Term {
       batch.add(pending.peek());
       bytes += pending.poll().entry().bytes().length;
     }
-    node.replicate(
-            JournalStateMachine.append(number, batch.stream().map(Pending::entry).toList()))
+    node.replicate(JournalStateMachine.append(number, batch.stream().map(Pending::entry).toList()))
         .whenComplete((answer, failure) -> {
           boolean counts = failure == null && Boolean.TRUE.equals(answer.getResult());
           host.execute(() -> sent(batch, counts));

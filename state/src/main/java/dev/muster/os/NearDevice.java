@@ -16,8 +16,8 @@ import java.util.BitSet;
 
 /**
  * Keeps a platform thread on the CPUs next to a PCI device until it is closed. Linux takes a page
- * from the NUMA node of the thread that first writes it, as long as that node has free pages. A memory
- * policy would do the same, but containers refuse {@code mbind} without a capability.
+ * from the NUMA node of the thread that first writes it, as long as that node has free pages. A
+ * memory policy would do the same, but containers refuse {@code mbind} without a capability.
  */
 public final class NearDevice implements AutoCloseable {
   private static final Path DEVICES = Path.of("/sys/bus/pci/devices");

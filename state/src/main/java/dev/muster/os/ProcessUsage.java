@@ -7,7 +7,8 @@ import java.util.Arrays;
 import java.util.stream.Stream;
 
 /**
- * The CPU time and I/O of processes since their start, from /proc, including the children that they have reaped.
+ * The CPU time and I/O of processes since their start, from /proc, including the children that they
+ * have reaped.
  *
  * @param bytes read and written
  */
@@ -34,7 +35,10 @@ public record ProcessUsage(long cpuNs, long bytes) {
     return new ProcessUsage(ticks * TICK_NS, bytes);
   }
 
-  /** Returns the usage of a process and its descendants. This method reads a file of each process of the host. */
+  /**
+   * Returns the usage of a process and its descendants. This method reads a file of each process of
+   * the host.
+   */
   public static ProcessUsage withDescendants(long pid) {
     return ProcessHandle.of(pid).stream()
         .flatMap(process -> Stream.concat(Stream.of(process), process.descendants()))

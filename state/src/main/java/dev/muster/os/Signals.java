@@ -8,10 +8,10 @@ import sun.misc.SignalHandler;
 
 /**
  * Signals that would end this process. SIGTERM, SIGINT and SIGHUP ask for a graceful end; a later
- * signal, unless it came with the first, ends the process at once with 128 + signal, as users expect
- * of a second Ctrl-C. Other signals, by which schedulers announce an end to all processes of a job, are
- * left to the command that started this process. SIGQUIT is the JVM's own: it dumps its threads and
- * continues.
+ * signal, unless it came with the first, ends the process at once with 128 + signal, as users
+ * expect of a second Ctrl-C. Other signals, by which schedulers announce an end to all processes of
+ * a job, are left to the command that started this process. SIGQUIT is the JVM's own: it dumps its
+ * threads and continues.
  */
 public final class Signals {
   private static final int SIGNAL_EXIT = 128;
@@ -71,8 +71,8 @@ public final class Signals {
   }
 
   /**
-   * A signal that was ignored when this process was started, as with nohup, stays ignored. A JVM started with
-   * -Xrs keeps its own handling: it ends.
+   * A signal that was ignored when this process was started, as with nohup, stays ignored. A JVM
+   * started with -Xrs keeps its own handling: it ends.
    */
   private static void handle(List<String> signals, SignalHandler handler) {
     for (String name : signals) {

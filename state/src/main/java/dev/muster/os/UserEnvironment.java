@@ -9,15 +9,19 @@ import java.util.Map;
 import java.util.zip.GZIPInputStream;
 
 /**
- * The environment that the user started {@code ./muster} with. That shell script cannot hold every variable name,
- * uses some names itself, and chooses a locale in which a JVM can read all file names. The script therefore
- * packs the original environment into one variable, from which the ranks' environment is restored.
+ * The environment that the user started {@code ./muster} with. That shell script cannot hold every
+ * variable name, uses some names itself, and chooses a locale in which a JVM can read all file
+ * names. The script therefore packs the original environment into one variable, from which the
+ * ranks' environment is restored.
  */
 public final class UserEnvironment {
   /** {@code /proc/PID/environ}, with gzip where the machine has it, Base64. */
   public static final String VARIABLE = "MUSTER_ENVIRONMENT";
 
-  /** Names the Python interpreter of an installed {@code muster} command. Only Muster reads this variable, and ranks do not get it. */
+  /**
+   * Names the Python interpreter of an installed {@code muster} command. Only Muster reads this
+   * variable, and ranks do not get it.
+   */
   private static final String INTERPRETER = "MUSTER_INTERPRETER";
 
   private static final int GZIP = 0x1f; // gzip's first byte; no variable name begins with it
@@ -25,8 +29,8 @@ public final class UserEnvironment {
   private UserEnvironment() {}
 
   /**
-   * Restores the user's variables in {@code environment}. A variable that is already right is not touched, because
-   * a string may be unable to represent its bytes.
+   * Restores the user's variables in {@code environment}. A variable that is already right is not
+   * touched, because a string may be unable to represent its bytes.
    */
   public static void restore(Map<String, String> environment) {
     var packed = environment.remove(VARIABLE);

@@ -8,8 +8,9 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * This node's part of the newest group, also after its end, and the steps that its members hold. {@link
- * JoinDuty} begins the group, {@link RevokeDuty} ends it, and the other duties look up its members.
+ * This node's part of the newest group, also after its end, and the steps that its members hold.
+ * {@link JoinDuty} begins the group, {@link RevokeDuty} ends it, and the other duties look up its
+ * members.
  */
 final class CurrentGroup {
   private final Crew crew;

@@ -183,7 +183,8 @@ final class FinalStepHalt {
   }
 
   /**
-   * The members that must save: each holder of a shard, or one holder of the newest whole state. A state that is saved already is left out.
+   * The members that must save: each holder of a shard, or one holder of the newest whole state. A
+   * state that is saved already is left out.
    */
   private List<WorkerId> holders(LocalGroup group) {
     var holders =

@@ -14,8 +14,8 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Brings this node's members into a group that the master orders, and reports their milestones: they
- * have met, hold the state, have made the first step.
+ * Brings this node's members into a group that the master orders, and reports their milestones:
+ * they have met, hold the state, have made the first step.
  */
 final class JoinDuty {
   private final NodeId node;

@@ -15,9 +15,9 @@ import java.util.stream.Stream;
 
 /**
  * Members that leave a group which they made themselves, such as one of PyTorch: only they know
- * which step they hold, so the group is over here once each has reported its step or is gone. A member that
- * neither leaves nor makes progress in the time after which it would count as hung is reported and
- * killed: it may wait for its GPU, or for a peer in a call that nothing can end.
+ * which step they hold, so the group is over here once each has reported its step or is gone. A
+ * member that neither leaves nor makes progress in the time after which it would count as hung is
+ * reported and killed: it may wait for its GPU, or for a peer in a call that nothing can end.
  */
 final class Leavers {
   private final MasterLink link;

@@ -16,8 +16,8 @@ import java.util.TreeMap;
 
 /**
  * Reports the saved states of a script's ranks to the master, which decides where their training
- * resumes, and returns the decision to the ranks. A question stays here until it is answered, and each new
- * master gets it again.
+ * resumes, and returns the decision to the ranks. A question stays here until it is answered, and
+ * each new master gets it again.
  */
 final class ResumeDuty {
   private static final int PROBLEM_CHARS_MAX = 1000;
@@ -49,7 +49,8 @@ final class ResumeDuty {
   }
 
   /**
-   * A rank waits for a state. The states are listed once all ranks wait, since all have saved by then.
+   * A rank waits for a state. The states are listed once all ranks wait, since all have saved by
+   * then.
    *
    * @param ranks the workers of that generation on this node
    */

@@ -16,8 +16,8 @@ import java.util.List;
  * Ends this node's part of a group, and reports to the master which steps its members hold.
  *
  * <p>A lost member ends the group here and now, without a round trip to the master; the answer with
- * the survivors follows the report of the lost member. A revoke that the master ordered is answered as
- * soon as nothing can commit.
+ * the survivors follows the report of the lost member. A revoke that the master ordered is answered
+ * as soon as nothing can commit.
  */
 final class RevokeDuty {
   /** The count of snapshots for a job that ends while a member is still in its step. */
@@ -385,9 +385,7 @@ final class RevokeDuty {
 
   // ---- the answer
 
-  /**
-   * A master, perhaps a new one, has just welcomed this agent, and may have missed the answer.
-   */
+  /** A master, perhaps a new one, has just welcomed this agent, and may have missed the answer. */
   void resynchronise(Effects<AgentEvent> fx) {
     var group = current.get();
     answerDue = answerDue || (!group.active() && !group.members().isEmpty());

@@ -69,8 +69,8 @@ public final class AgentMain {
    * @param host empty, or this agent shares memory only with agents that name the same host
    * @param reachedAt where other hosts reach this host's workers and snapshots; with any port
    * @param shipped this installation's defaults for the workers
-   * @param masters HOST:PORT of each master if the run has several, otherwise empty. Null in a named run,
-   *     whose folder says where they are
+   * @param masters HOST:PORT of each master if the run has several, otherwise empty. Null in a
+   *     named run, whose folder says where they are
    * @param showsOutput whether the workers' output is shown here, too; it is in their logs anyway
    * @param line the settings from this node's own command line
    * @param isStartedByRun whether {@code muster run} has started it, with the run's own folder
@@ -122,8 +122,8 @@ public final class AgentMain {
   }
 
   /**
-   * Runs the agent until the master dismisses it, its lease is over for good, or a signal arrives; returns
-   * the exit code.
+   * Runs the agent until the master dismisses it, its lease is over for good, or a signal arrives;
+   * returns the exit code.
    */
   public static int run(Options options) {
     try {
@@ -269,7 +269,10 @@ public final class AgentMain {
     }
   }
 
-  /** In a run with several nodes, the stored job reflects the command line of the node that stored it. */
+  /**
+   * In a run with several nodes, the stored job reflects the command line of the node that stored
+   * it.
+   */
   private static NodeLine line(Options options, Optional<Settings> stored) {
     return stored
         .filter(job -> options.line().equals(NodeLine.NONE))

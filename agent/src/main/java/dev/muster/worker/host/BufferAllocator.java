@@ -90,7 +90,8 @@ final class BufferAllocator {
   }
 
   /**
-   * Returns the buffer for a snapshot that has been described; empty while all buffers are being read.
+   * Returns the buffer for a snapshot that has been described; empty while all buffers are being
+   * read.
    *
    * @param bytes the size of one buffer
    */
@@ -150,8 +151,8 @@ final class BufferAllocator {
   }
 
   /**
-   * A first snapshot waits only for its own buffer. This method allocates the second buffer, once that
-   * snapshot is complete.
+   * A first snapshot waits only for its own buffer. This method allocates the second buffer, once
+   * that snapshot is complete.
    *
    * @throws IllegalStateException there is no space any more; the next snapshot tries again
    */

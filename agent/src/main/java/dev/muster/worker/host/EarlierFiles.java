@@ -28,8 +28,8 @@ import org.slf4j.LoggerFactory;
  * in place.
  *
  * @param working the working folder of the command
- * @param copiedBytesMax the limit for all copies; if too small, a model that is overwritten in place
- *     is lost; if too large, each restart takes longer and fills the disk
+ * @param copiedBytesMax the limit for all copies; if too small, a model that is overwritten in
+ *     place is lost; if too large, each restart takes longer and fills the disk
  */
 record EarlierFiles(Path working, long copiedBytesMax) {
   private static final Logger LOG = LoggerFactory.getLogger(EarlierFiles.class);

@@ -80,7 +80,10 @@ public final class ElasticCommand {
     return Collections.indexOfSubList(command, LAUNCHER) > 0;
   }
 
-  /** Prepends the interpreter of an executable Python script, such as an installed package's command. */
+  /**
+   * Prepends the interpreter of an executable Python script, such as an installed package's
+   * command.
+   */
   private static boolean addInterpreter(List<String> words) {
     var path = ProcessLauncher.findOnPath(words.getFirst());
     var shebang = SHEBANG.matcher(path == null ? "" : source(path));

@@ -9,9 +9,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Prepares a node for the large shards that other nodes will send it: allocates their pages, and has
- * the JVM compile the code that moves them. These pages are freed first when memory is
- * short. Any thread.
+ * Prepares a node for the large shards that other nodes will send it: allocates their pages, and
+ * has the JVM compile the code that moves them. These pages are freed first when memory is short.
+ * Any thread.
  */
 final class ExpectedCopies {
   private static final Logger LOG = LoggerFactory.getLogger(ExpectedCopies.class);
@@ -63,7 +63,9 @@ final class ExpectedCopies {
     own = isCopied && shards.bytesEach >= HeldSnapshots.IN_PLACE_BYTES_MIN ? shards : Share.NONE;
   }
 
-  /** Prepares two buffers for each shard that the partners will send, sized like this node's shards. */
+  /**
+   * Prepares two buffers for each shard that the partners will send, sized like this node's shards.
+   */
   void ofPartners() {
     int partners = Math.min(otherNodes, checkpoints.job().checkpoint().copies() - 1);
     prepare(new Share(partners * own.count, own.bytesEach), MemoryPlan.COPIES_MAX);

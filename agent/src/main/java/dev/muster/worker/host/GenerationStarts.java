@@ -53,7 +53,8 @@ final class GenerationStarts {
 
   /**
    * Adds the start of a group, unless a later generation is recorded already. A group that has yet
-   * to load a saved state rolls back no later state: the master lowers the group's start after its first step.
+   * to load a saved state rolls back no later state: the master lowers the group's start after its
+   * first step.
    */
   void record(ToAgent.Form form) {
     long step = Math.max(form.startStep(), form.restore() == null ? 0 : newestStart());

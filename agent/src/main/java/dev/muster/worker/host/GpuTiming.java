@@ -104,7 +104,10 @@ final class GpuTiming {
     return ExternalCommand.find("nvidia-smi").isPresent() || Files.exists(Path.of("/dev/kfd"));
   }
 
-  /** In exclusive mode, the check would take a GPU away from a program that does not wait for the lock. */
+  /**
+   * In exclusive mode, the check would take a GPU away from a program that does not wait for the
+   * lock.
+   */
   private static boolean isAnyExclusive() throws IOException {
     var tool = ExternalCommand.find("nvidia-smi");
     return tool.isPresent()

@@ -73,8 +73,8 @@ final class HeldSnapshots {
   }
 
   /**
-   * Gives a new rank the buffers of a rank that has ended. Those buffers have to stay until the next round of
-   * copies, and additional buffers would double the memory for that time.
+   * Gives a new rank the buffers of a rank that has ended. Those buffers have to stay until the
+   * next round of copies, and additional buffers would double the memory for that time.
    */
   void passOn(String successor) {
     for (String name = orphans.poll(); name != null; name = orphans.poll()) {

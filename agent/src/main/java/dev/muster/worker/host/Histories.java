@@ -42,7 +42,9 @@ final class Histories {
     return new History(generation, beganBy(generation, step));
   }
 
-  /** Returns the history of the newest group that has saved, which proves that its state has loaded. */
+  /**
+   * Returns the history of the newest group that has saved, which proves that its state has loaded.
+   */
   synchronized Optional<History> trained() {
     return Optional.ofNullable(starts.get(trained)).map(start -> new History(trained, start));
   }

@@ -10,9 +10,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Limits how long snapshots that no run resumes from occupy a host's memory. Their modification times are
- * useless, because writing to mapped memory does not update them, so a file marks since when no
- * agent has used them.
+ * Limits how long snapshots that no run resumes from occupy a host's memory. Their modification
+ * times are useless, because writing to mapped memory does not update them, so a file marks since
+ * when no agent has used them.
  */
 final class KeptSnapshots {
   /** Names a file from which the script of {@code muster slurm} learns which folder to remove. */

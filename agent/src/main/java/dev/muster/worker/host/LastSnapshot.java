@@ -28,8 +28,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The newest snapshot of a run that ends without success. A master stores or keeps the snapshot of managed
- * workers. The master does not follow the snapshots of other ranks, so their agent does both.
+ * The newest snapshot of a run that ends without success. A master stores or keeps the snapshot of
+ * managed workers. The master does not follow the snapshots of other ranks, so their agent does
+ * both.
  */
 public final class LastSnapshot {
   private static final Logger LOG = LoggerFactory.getLogger(LastSnapshot.class);
@@ -55,7 +56,9 @@ public final class LastSnapshot {
     this.folder = folder;
   }
 
-  /** Returns, only once, the step that an agent has stored as a checkpoint after the run's result. */
+  /**
+   * Returns, only once, the step that an agent has stored as a checkpoint after the run's result.
+   */
   public static OptionalLong takeSavedStep(RunFolder folder) throws IOException {
     var file = folder.root().resolve(FILE);
     var step = RunFiles.read(file, Long.class);
@@ -81,7 +84,10 @@ public final class LastSnapshot {
     }
   }
 
-  /** Returns the result, or true if there is none in time. Renews the progress file after each period. */
+  /**
+   * Returns the result, or true if there is none in time. Renews the progress file after each
+   * period.
+   */
   static boolean awaitWhileBytesMove(Future<Boolean> work, Duration period, Path progressFile)
       throws IOException, ExecutionException, InterruptedException {
     for (int i = 0; i < PERIODS_MAX; i++) {

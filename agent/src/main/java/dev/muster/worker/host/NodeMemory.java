@@ -45,7 +45,10 @@ final class NodeMemory {
     this.sink = sink;
   }
 
-  /** Returns the bytes that snapshots may take. Between two steps, ranks on CPUs are below their peak. */
+  /**
+   * Returns the bytes that snapshots may take. Between two steps, ranks on CPUs are below their
+   * peak.
+   */
   long forSnapshots(boolean onGpu) {
     long returning = onGpu ? 0 : ranks.get().stream().mapToLong(ProcessMemory::belowPeak).sum();
     return availableBytes.getAsLong() - returning - HostMemory.RESERVE_BYTES;

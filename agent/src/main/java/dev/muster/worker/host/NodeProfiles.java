@@ -54,7 +54,9 @@ final class NodeProfiles {
     this.master = master;
   }
 
-  /** Follows the master's orders, and checks at each lease renewal whether the profile has changed. */
+  /**
+   * Follows the master's orders, and checks at each lease renewal whether the profile has changed.
+   */
   void observe(ToAgent order) {
     switch (order) {
       case ToAgent.Welcome newest -> {

@@ -107,7 +107,9 @@ final class Nvml implements AutoCloseable {
     }
   }
 
-  /** Returns the UUIDs of the GPUs on which more than {@code most} processes compute. Any thread. */
+  /**
+   * Returns the UUIDs of the GPUs on which more than {@code most} processes compute. Any thread.
+   */
   Set<String> withMoreProcesses(int most) {
     try (var arena = Arena.ofConfined()) {
       var count = arena.allocate(JAVA_INT);

@@ -7,8 +7,9 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * The GPUs that a check has had to share. Processes take turns on a GPU, so the check's time on a shared GPU means
- * nothing. Processes are counted rather than identified, because NVML may list the host's pids in a container. One thread.
+ * The GPUs that a check has had to share. Processes take turns on a GPU, so the check's time on a
+ * shared GPU means nothing. Processes are counted rather than identified, because NVML may list the
+ * host's pids in a container. One thread.
  */
 final class OtherGpuUsers implements AutoCloseable {
   private final DriverCalls calls = new DriverCalls(Duration.ofSeconds(5));

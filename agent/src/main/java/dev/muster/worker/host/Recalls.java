@@ -148,7 +148,10 @@ final class Recalls {
     return List.copyOf(wanted.values());
   }
 
-  /** Returns the parts that the worker's file asks for, and each tensor of {@code whole} that the source has. */
+  /**
+   * Returns the parts that the worker's file asks for, and each tensor of {@code whole} that the
+   * source has.
+   */
   private List<Wanted> parts(WorkerId worker, List<String> whole, StateSource source)
       throws IOException {
     var others = all(source).stream().filter(tensor -> whole.contains(tensor.name()));

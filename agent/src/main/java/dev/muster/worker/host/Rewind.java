@@ -26,7 +26,9 @@ import java.util.stream.Stream;
  * @param returning the checkpoint of that step, if it has been set aside
  */
 public record Rewind(String place, long step, Optional<SetAside> returning) {
-  /** This file is among the {@link SmallFiles} of a location in which a run has ever been rewound. */
+  /**
+   * This file is among the {@link SmallFiles} of a location in which a run has ever been rewound.
+   */
   public static final String DONE = "rewound";
 
   private static final String STARTS = GenerationStarts.FILE;
@@ -37,7 +39,8 @@ public record Rewind(String place, long step, Optional<SetAside> returning) {
   /**
    * Sets aside every checkpoint that the run could prefer to the step's checkpoint.
    *
-   * @param highestGeneration the run's highest generation, if its storage may not show it; otherwise 0
+   * @param highestGeneration the run's highest generation, if its storage may not show it;
+   *     otherwise 0
    * @param doubts those doubts about the run's result that its storage lacks
    * @return the steps that were set aside
    */
@@ -61,8 +64,8 @@ public record Rewind(String place, long step, Optional<SetAside> returning) {
   }
 
   /**
-   * Gives a location with a copy of another run's checkpoint that run's doubts about the
-   * step, and the batches that the run skips.
+   * Gives a location with a copy of another run's checkpoint that run's doubts about the step, and
+   * the batches that the run skips.
    */
   public void inherit(String source) throws IOException {
     for (var name : List.of(STARTS, DOUBTS)) {
@@ -135,7 +138,10 @@ public record Rewind(String place, long step, Optional<SetAside> returning) {
     }
   }
 
-  /** Returns whether a doubt may concern the state of a step. It does unless it names only later steps. */
+  /**
+   * Returns whether a doubt may concern the state of a step. It does unless it names only later
+   * steps.
+   */
   static boolean concerns(String doubt, long step) {
     var first = STEP.matcher(doubt).results().mapToLong(at -> Long.parseLong(at.group(1))).min();
     return step > 0

@@ -23,9 +23,9 @@ import java.util.function.Consumer;
 import java.util.stream.IntStream;
 
 /**
- * Hands tensors to a rank through a few ring slots in shared memory, from which the rank copies into its
- * live tensors. Fresh pages for a whole state would cost several times as much as the copy. The
- * format is in docs/internals/worker-protocol.md. Any thread.
+ * Hands tensors to a rank through a few ring slots in shared memory, from which the rank copies
+ * into its live tensors. Fresh pages for a whole state would cost several times as much as the
+ * copy. The format is in docs/internals/worker-protocol.md. Any thread.
  *
  * <p>A rank that no longer listens causes an {@link UncheckedIOException}, because readers take an
  * {@link IOException} for a defect of the saved state.
@@ -180,8 +180,8 @@ final class Ring implements AutoCloseable {
   }
 
   /**
-   * Runs of bytes of equal length and equal distance, which share a ring slot. The rank copies them in one call,
-   * so a tensor that was saved in columns does not cost a call for each row.
+   * Runs of bytes of equal length and equal distance, which share a ring slot. The rank copies them
+   * in one call, so a tensor that was saved in columns does not cost a call for each row.
    */
   private final class Parcel implements Sink.Writer {
     private final int tensor;

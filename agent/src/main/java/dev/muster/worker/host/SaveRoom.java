@@ -116,7 +116,9 @@ final class SaveRoom implements AutoCloseable {
     }
   }
 
-  /** The script's save has failed, so from now on every checkpoint that may be deleted makes room. */
+  /**
+   * The script's save has failed, so from now on every checkpoint that may be deleted makes room.
+   */
   void exhaust() {
     exhausted = true;
     look();

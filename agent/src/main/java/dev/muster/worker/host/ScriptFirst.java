@@ -70,7 +70,8 @@ final class ScriptFirst implements AutoCloseable {
 
   /**
    * Whether a checkpoint is skipped rather than written into the script's reserve. A master counts
-   * on the checkpoints of managed workers, and a user on the checkpoints in a location that the user has named.
+   * on the checkpoints of managed workers, and a user on the checkpoints in a location that the
+   * user has named.
    */
   static boolean skips(boolean managed, boolean isDefaultStorage, boolean isPeriodic) {
     return isPeriodic && !managed && isDefaultStorage;

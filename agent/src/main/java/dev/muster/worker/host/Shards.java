@@ -147,8 +147,8 @@ final class Shards {
   }
 
   /**
-   * Writes a snapshot's share and commits the step once all ranks of its group have written theirs: no rank has
-   * to know which rank comes last.
+   * Writes a snapshot's share and commits the step once all ranks of its group have written theirs:
+   * no rank has to know which rank comes last.
    *
    * @param committed called if this share was the last
    * @return the problem, empty when there is none

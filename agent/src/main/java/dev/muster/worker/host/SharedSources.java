@@ -7,7 +7,8 @@ import java.util.concurrent.ConcurrentHashMap;
 
 /**
  * Opens a saved state once for all ranks that read it at the same time. The table of contents of a
- * large state takes tens of megabytes, and a snapshot has room for a limited number of readers. Any thread.
+ * large state takes tens of megabytes, and a snapshot has room for a limited number of readers. Any
+ * thread.
  */
 final class SharedSources {
   private final Map<Object, Shared> open = new ConcurrentHashMap<>();

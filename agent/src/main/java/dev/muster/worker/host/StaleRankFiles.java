@@ -32,7 +32,10 @@ final class StaleRankFiles {
     }
   }
 
-  /** Removes the ranks' files if this host has no agent and no snapshots, whose mark would name their run. */
+  /**
+   * Removes the ranks' files if this host has no agent and no snapshots, whose mark would name
+   * their run.
+   */
   static void removeIfUnowned(Path shared) throws IOException {
     var entries = entries(shared);
     if (entries.stream().noneMatch(StaleRankFiles::isOfAgent)) {

@@ -127,7 +127,10 @@ final class StateDesk implements AutoCloseable {
         });
   }
 
-  /** Runs the work after this worker's earlier requests, and concurrently with other workers' requests. */
+  /**
+   * Runs the work after this worker's earlier requests, and concurrently with other workers'
+   * requests.
+   */
   private boolean inParallel(WorkerId worker, Runnable work) {
     queue.inBatch(SAVES, worker, work);
     return true;
@@ -139,7 +142,10 @@ final class StateDesk implements AutoCloseable {
     return true;
   }
 
-  /** Runs concurrently with the other recalls of that state, but never with a save, because a recall rolls snapshots back. */
+  /**
+   * Runs concurrently with the other recalls of that state, but never with a save, because a recall
+   * rolls snapshots back.
+   */
   private boolean resume(WorkerId worker, FromWorker.Recall m) {
     recalls.supersede(m.generation());
     if (m.prefixes() != null) { // a rank that saves files rolls nothing back

@@ -13,7 +13,9 @@ import java.util.Optional;
  * run that starts over shares with its predecessor.
  */
 record StorageOwner(String id) {
-  /** Returns the id in the newest record. A deleted or damaged record is restored by its own run. */
+  /**
+   * Returns the id in the newest record. A deleted or damaged record is restored by its own run.
+   */
   static Optional<String> read(SmallFiles files) throws IOException {
     var versions = VersionedFiles.versions(files, RECORD);
     return versions.isEmpty()

@@ -24,8 +24,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Shows the master which checkpoint storage this node sees. The first node that checks a folder
- * creates a file with a random identity there, and the other nodes read it. An exclusive create goes to
- * the server of a network file system, whereas a listing may come from a stale cache.
+ * creates a file with a random identity there, and the other nodes read it. An exclusive create
+ * goes to the server of a network file system, whereas a listing may come from a stale cache.
  */
 final class StorageProbe implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(StorageProbe.class);

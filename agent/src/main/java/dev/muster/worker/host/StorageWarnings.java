@@ -9,8 +9,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Warns the user about the checkpoint storage: that a stop could not save in time,
- * or that deleted checkpoints still cost money. Any thread.
+ * Warns the user about the checkpoint storage: that a stop could not save in time, or that deleted
+ * checkpoints still cost money. Any thread.
  */
 final class StorageWarnings {
   private static final Logger LOG = LoggerFactory.getLogger(StorageWarnings.class);

@@ -10,10 +10,10 @@ import java.util.UUID;
 import java.util.regex.Pattern;
 
 /**
- * The notes of a named run's ranks about their script. They are kept beside the checkpoints, since a
- * requeue may bring the run to hosts without its run folders. The ranks sign their notes
- * themselves; the notes are encrypted here, since they contain paths from the script's arguments. Blocks
- * for as long as the storage takes; any thread.
+ * The notes of a named run's ranks about their script. They are kept beside the checkpoints, since
+ * a requeue may bring the run to hosts without its run folders. The ranks sign their notes
+ * themselves; the notes are encrypted here, since they contain paths from the script's arguments.
+ * Blocks for as long as the storage takes; any thread.
  *
  * @param runId keeps a later run in the same location from reading the notes
  * @param sealing null where all workers are threads of this JVM
@@ -52,7 +52,10 @@ record StoredNotes(Stores.Opened storage, String runId, Sealing sealing) {
     }
   }
 
-  /** A note of an earlier release is not encrypted. A note that cannot be decrypted is returned as it is, and the rank checks its signature. */
+  /**
+   * A note of an earlier release is not encrypted. A note that cannot be decrypted is returned as
+   * it is, and the rank checks its signature.
+   */
   private String opened(byte[] stored) {
     var text = new String(stored, StandardCharsets.UTF_8);
     return Optional.ofNullable(sealing)

@@ -16,7 +16,10 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
 import java.util.function.Consumer;
 
-/** Keeps the storages of this process open, because an object store's storage holds a client. Any thread. */
+/**
+ * Keeps the storages of this process open, because an object store's storage holds a client. Any
+ * thread.
+ */
 final class Stores {
   private final ConcurrentMap<String, Opened> open = new ConcurrentHashMap<>();
   private final Histories histories = new Histories();
@@ -24,7 +27,9 @@ final class Stores {
   private volatile String runId; // null unless the run is named
   private volatile Secret secret; // null where all workers are threads of this JVM
 
-  /** A storage that is opened at its first use, so that the user of the storage gets any failure. */
+  /**
+   * A storage that is opened at its first use, so that the user of the storage gets any failure.
+   */
   final class Opened {
     private final String place;
     private final SpaceClaims claims = new SpaceClaims();

@@ -15,7 +15,10 @@ final class UnreportedWork {
   private static final long INTERVAL_NS = 250_000_000L;
   private static final int LOOKS_PER_START = 16;
 
-  /** A long call cannot be distinguished from a spinning wait, so it gets as long as PyTorch would wait. */
+  /**
+   * A long call cannot be distinguished from a spinning wait, so it gets as long as PyTorch would
+   * wait.
+   */
   private static final long CALL_NS_MAX = TimeUnit.MINUTES.toNanos(30);
 
   private final long startIntervalNs;

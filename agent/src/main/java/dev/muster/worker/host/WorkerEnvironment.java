@@ -63,7 +63,10 @@ final class WorkerEnvironment {
     this.nccl = new NcclInterface(inherited);
   }
 
-  /** Names the interface. Otherwise gloo takes the address of the host's name, which may be a loopback or a public one. */
+  /**
+   * Names the interface. Otherwise gloo takes the address of the host's name, which may be a
+   * loopback or a public one.
+   */
   private void interfaces(Map<String, String> all, JobSpec job) {
     card.ifPresent(name -> {
       putUnlessSet(all, "GLOO_SOCKET_IFNAME", name);
@@ -161,7 +164,9 @@ final class WorkerEnvironment {
     return all;
   }
 
-  /** Adds Muster's package after the user's folders, so that the user's own copy takes precedence. */
+  /**
+   * Adds Muster's package after the user's folders, so that the user's own copy takes precedence.
+   */
   private void addPython(Map<String, String> all) {
     if (python != null) {
       var users = all.getOrDefault(PYTHON_PATH, inherited.getOrDefault(PYTHON_PATH, ""));
@@ -170,8 +175,8 @@ final class WorkerEnvironment {
   }
 
   /**
-   * Makes the Python of an unmanaged rank load {@code muster_hooks}, which takes both variables out of
-   * the script's environment again.
+   * Makes the Python of an unmanaged rank load {@code muster_hooks}, which takes both variables out
+   * of the script's environment again.
    *
    * @param hook folder of its {@code sitecustomize}
    */
@@ -207,8 +212,8 @@ final class WorkerEnvironment {
   }
 
   /**
-   * Returns the variable that hides failed GPUs from a process. It overrides the job's own setting, of which the sound
-   * GPUs are a part.
+   * Returns the variable that hides failed GPUs from a process. It overrides the job's own setting,
+   * of which the sound GPUs are a part.
    *
    * @param place null for a managed worker
    */
@@ -265,9 +270,9 @@ final class WorkerEnvironment {
   }
 
   /**
-   * Returns the same port for all ranks of a generation, and another for the next generation, so that a late rank cannot
-   * reach the wrong group. On one node the port is any free port; on several nodes,
-   * all agents compute the same port.
+   * Returns the same port for all ranks of a generation, and another for the next generation, so
+   * that a late rank cannot reach the wrong group. On one node the port is any free port; on
+   * several nodes, all agents compute the same port.
    */
   private int port(RunId run, Place place) {
     if (!place.generation().equals(portOf)) {

@@ -20,8 +20,8 @@ import java.util.function.Supplier;
 import java.util.function.ToLongFunction;
 
 /**
- * Serves the output and the stacks of this host's workers to users on other hosts. Requests
- * come over the agent's link; all other messages pass on to the agent.
+ * Serves the output and the stacks of this host's workers to users on other hosts. Requests come
+ * over the agent's link; all other messages pass on to the agent.
  */
 final class WorkerOutputServer implements AgentLinkHandler {
   private static final int PIECE_BYTES = 64 << 10;

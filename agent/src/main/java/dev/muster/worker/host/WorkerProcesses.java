@@ -207,7 +207,10 @@ final class WorkerProcesses implements AutoCloseable {
         embedded, settings.groups(), id -> send(id, new WorkerActor.HangUp("ended by the agent")));
   }
 
-  /** The command that shows this node's output reads the file, because that command may get no events. */
+  /**
+   * The command that shows this node's output reads the file, because that command may get no
+   * events.
+   */
   private void ranked(WorkerId id, int rank, int localRank) {
     ranks.put(id, rank);
     var file = settings.folder().ranks(settings.node());
@@ -235,7 +238,10 @@ final class WorkerProcesses implements AutoCloseable {
     return Files.notExists(socket);
   }
 
-  /** Recreates the files after shared memory was emptied. Connected workers keep their open and mapped files. */
+  /**
+   * Recreates the files after shared memory was emptied. Connected workers keep their open and
+   * mapped files.
+   */
   void recreateSharedFiles() throws IOException {
     for (var worker : running.values()) {
       worker.unlessConnected(() -> pages.recreate(worker.id));
@@ -456,7 +462,10 @@ final class WorkerProcesses implements AutoCloseable {
     return worker != null;
   }
 
-  /** Writes into the control pages the signs of progress that the workers cannot see themselves. One thread. */
+  /**
+   * Writes into the control pages the signs of progress that the workers cannot see themselves. One
+   * thread.
+   */
   void showWork() {
     running.forEach((id, worker) ->
         pages.use(

@@ -36,7 +36,9 @@ final class ForkParent implements AutoCloseable {
 
   /** An event of the parent. */
   sealed interface News {
-    /** The parent has imported all but these libraries, which the script imports after other work. */
+    /**
+     * The parent has imported all but these libraries, which the script imports after other work.
+     */
     record Ready(Map<String, String> skipped) implements News {}
 
     /** The parent has met a module that cannot be shared, and looks for more before it ends. */
@@ -206,7 +208,9 @@ final class ForkParent implements AutoCloseable {
     }
   }
 
-  /** Gives the parent the usual priority for its remaining imports, because a rank waits for them. */
+  /**
+   * Gives the parent the usual priority for its remaining imports, because a rank waits for them.
+   */
   synchronized void hurry() {
     awaited = true;
     if (priority != null) {
@@ -308,7 +312,10 @@ final class ForkParent implements AutoCloseable {
     to.send(words);
   }
 
-  /** Whether a later start has changed variables or paths that the parent has not taken into account. */
+  /**
+   * Whether a later start has changed variables or paths that the parent has not taken into
+   * account.
+   */
   boolean missesChangesOf(ImportProfile learnt) {
     return !task.learnt().changes().containsAll(learnt.changes());
   }

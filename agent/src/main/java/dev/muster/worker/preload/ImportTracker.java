@@ -16,8 +16,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tracks the imports of the command whose ranks are started, from the cache and from the
- * rank that records them (the learner). One thread.
+ * Tracks the imports of the command whose ranks are started, from the cache and from the rank that
+ * records them (the learner). One thread.
  */
 final class ImportTracker {
   private static final Logger LOG = LoggerFactory.getLogger(ImportTracker.class);
@@ -49,8 +49,9 @@ final class ImportTracker {
   /**
    * A rank of this command is about to be started.
    *
-   * @return whether a parent that was made from the earlier profile may hold modules that this script does
-   *     not import: the script is another one, or the imports in the user's own files have changed
+   * @return whether a parent that was made from the earlier profile may hold modules that this
+   *     script does not import: the script is another one, or the imports in the user's own files
+   *     have changed
    */
   boolean outdatedBy(LaunchSpec spec, PythonCommand command) {
     var now = key(spec, command);
@@ -79,8 +80,8 @@ final class ImportTracker {
   }
 
   /**
-   * Takes the {@link #text} of another node if that profile has more imports, and returns whether it was taken. This
-   * node's libraries may differ, so its first rank still records its imports.
+   * Takes the {@link #text} of another node if that profile has more imports, and returns whether
+   * it was taken. This node's libraries may differ, so its first rank still records its imports.
    */
   boolean adopt(String text) {
     if (text.isEmpty()) {
@@ -227,8 +228,9 @@ final class ImportTracker {
   }
 
   /**
-   * Returns the import lines of the files in the user's own folders; other files may be generated and short-lived. A known file keeps
-   * the lines that were checked at this rank's start, since it may have been edited afterwards.
+   * Returns the import lines of the files in the user's own folders; other files may be generated
+   * and short-lived. A known file keeps the lines that were checked at this rank's start, since it
+   * may have been edited afterwards.
    */
   private Map<String, String> own(Map<String, String> executed) {
     var own = new HashMap<String, String>();

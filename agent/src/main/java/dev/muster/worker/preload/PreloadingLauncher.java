@@ -30,13 +30,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Starts ranks of Python scripts by forking a parent that has imported their modules, and
- * all other processes as {@link ProcessLauncher} does.
+ * Starts ranks of Python scripts by forking a parent that has imported their modules, and all other
+ * processes as {@link ProcessLauncher} does.
  *
- * <p>The first start of a script is the usual one, and one of its ranks records its
- * imports. If a parent fails in any way, its ranks are started the usual way, within a limited
- * time and once: a forked rank begins only when it is told to, and it is told only if no other
- * process was started in its place.
+ * <p>The first start of a script is the usual one, and one of its ranks records its imports. If a
+ * parent fails in any way, its ranks are started the usual way, within a limited time and once: a
+ * forked rank begins only when it is told to, and it is told only if no other process was started
+ * in its place.
  */
 public final class PreloadingLauncher implements WorkerLauncher {
   private static final Logger LOG = LoggerFactory.getLogger(PreloadingLauncher.class);
@@ -135,7 +135,10 @@ public final class PreloadingLauncher implements WorkerLauncher {
     }
   }
 
-  /** Forks the spare as soon as a parent is ready and no rank waits, unless a newer spare comes first. */
+  /**
+   * Forks the spare as soon as a parent is ready and no rank waits, unless a newer spare comes
+   * first.
+   */
   public void fork(RankSpare spare) {
     post(() -> {
       pendingSpare = spare;
@@ -300,8 +303,9 @@ public final class PreloadingLauncher implements WorkerLauncher {
   }
 
   /**
-   * Returns the recording for this rank's imports; null if the rank records none. All processes of Muster's
-   * launcher record, because any of them may become a spare, which runs only a part of the script.
+   * Returns the recording for this rank's imports; null if the rank records none. All processes of
+   * Muster's launcher record, because any of them may become a spare, which runs only a part of the
+   * script.
    */
   private ImportRecordingRank learnerFor(Start start) {
     var learner = tracker.newLearner();

@@ -9,7 +9,8 @@ import java.util.TreeSet;
 /**
  * The environment that an agent gives a rank, in two parts. Pure.
  *
- * @param common the variables that all ranks of an agent share; libraries may read them as they are loaded
+ * @param common the variables that all ranks of an agent share; libraries may read them as they are
+ *     loaded
  * @param ofOne the variables that differ between ranks, or between starts
  */
 record RankVariables(Map<String, String> common, Map<String, String> ofOne) {
@@ -35,7 +36,9 @@ record RankVariables(Map<String, String> common, Map<String, String> ofOne) {
           "MUSTER_PLAIN",
           "MUSTER_GENERATION");
 
-  /** A spare waits before it uses one of these variables, which differ between two starts of a rank. */
+  /**
+   * A spare waits before it uses one of these variables, which differ between two starts of a rank.
+   */
   static final Set<String> OF_ONE_START =
       Set.of(
           "MASTER_ADDR",

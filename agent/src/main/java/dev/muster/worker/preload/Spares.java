@@ -31,10 +31,14 @@ import org.slf4j.LoggerFactory;
  * <p>The script's recovery level decides how far they run ahead. For recovery in place, the master
  * orders a worker that runs the script's beginning and can take any rank. Where all ranks restart,
  * the pool forks a {@link RankSpare} for each rank, if the imports that a parent cannot share are
- * slow. These spares import one after the other, and the first spare measures the time and the memory.
+ * slow. These spares import one after the other, and the first spare measures the time and the
+ * memory.
  */
 public final class Spares implements AutoCloseable {
-  /** The delay before the first spare. A short script is over by then, and a restart has had the cores for itself. */
+  /**
+   * The delay before the first spare. A short script is over by then, and a restart has had the
+   * cores for itself.
+   */
   public static final long DELAY_MS = 10_000;
 
   private static final Logger LOG = LoggerFactory.getLogger(Spares.class);
@@ -272,7 +276,10 @@ public final class Spares implements AutoCloseable {
     }
   }
 
-  /** Requires twice the memory of the missing spares, since the ranks may not have been at their peak. */
+  /**
+   * Requires twice the memory of the missing spares, since the ranks may not have been at their
+   * peak.
+   */
   private boolean hasRoom(int missing) {
     long needed = 2 * (costs == null ? FIRST_BYTES : bytesEach * missing);
     long free = Math.max(0, node.freeBytes());
@@ -299,7 +306,10 @@ public final class Spares implements AutoCloseable {
     return Stream.concat(ofWorkers, ofRanks).filter(pid -> pid != 0).toList();
   }
 
-  /** Ends the spares that the master does not know, and makes no more. The master ends the warm spares. */
+  /**
+   * Ends the spares that the master does not know, and makes no more. The master ends the warm
+   * spares.
+   */
   public synchronized void giveUp(String figures) {
     turnOff("the node is short of memory: " + figures);
   }

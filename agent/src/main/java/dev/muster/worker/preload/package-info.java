@@ -1,12 +1,12 @@
 /**
  * Forks the ranks of Python scripts from a parent interpreter that has already imported their
- * modules. This package records the modules that a start imports, and decides when a parent is created,
- * replaced or abandoned. The Python side is {@code python/muster/preload}.
+ * modules. This package records the modules that a start imports, and decides when a parent is
+ * created, replaced or abandoned. The Python side is {@code python/muster/preload}.
  *
  * <p>The parent starts with the rank's own command line and a {@code sitecustomize} module, which
- * Python imports before it reads the script. In that module the parent imports, waits and forks. The child returns
- * from that import, so {@code __main__}, tracebacks, {@code sys.flags} and {@code spawn} are
- * Python's own.
+ * Python imports before it reads the script. In that module the parent imports, waits and forks.
+ * The child returns from that import, so {@code __main__}, tracebacks, {@code sys.flags} and {@code
+ * spawn} are Python's own.
  *
  * <p>Exit codes, {@code getppid()} and {@code PR_SET_PDEATHSIG} need the agent as the parent
  * process, and the interpreter must be replaceable while ranks run. Ranks are therefore forked
@@ -27,13 +27,13 @@
  * libraries, while PyTorch, NumPy and the inspected frameworks stay preloaded through the usual
  * setup. The observed start adds variables that libraries set and changes to {@code sys.path}.
  *
- * <p>A parent is made after the first step of a managed script, and as soon as any other script pauses in
- * its imports. The parent adds later imports while it is idle, and imports at low priority until a rank
- * waits for it.
+ * <p>A parent is made after the first step of a managed script, and as soon as any other script
+ * pauses in its imports. The parent adds later imports while it is idle, and imports at low
+ * priority until a rank waits for it.
  *
- * <p>A spare imports the modules that a parent cannot share. It is the next process of one rank, which is forked
- * early and runs the script itself up to its first contact with anything outside the process. It
- * runs nothing twice and in no other order, so it needs none of the rules above.
+ * <p>A spare imports the modules that a parent cannot share. It is the next process of one rank,
+ * which is forked early and runs the script itself up to its first contact with anything outside
+ * the process. It runs nothing twice and in no other order, so it needs none of the rules above.
  *
  * <p>Rejected: checking in the forked rank and restarting on a mismatch (side effects would happen
  * twice), and hiding modules until the script imports them (their patches would still apply).

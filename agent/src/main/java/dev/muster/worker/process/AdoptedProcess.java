@@ -4,8 +4,9 @@ import dev.muster.os.Posix;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * A process that a preload parent has forked, and that this JVM has inherited ({@link Subreaper}). It waits for
- * permission before it begins. Java has not started the process, so a thread waits for its exit.
+ * A process that a preload parent has forked, and that this JVM has inherited ({@link Subreaper}).
+ * It waits for permission before it begins. Java has not started the process, so a thread waits for
+ * its exit.
  */
 public final class AdoptedProcess implements Child {
   private static final long STACK_BYTES = 256 * 1024;

@@ -14,8 +14,8 @@ import java.util.concurrent.TimeUnit;
  * Makes a process that leads a session yield to the ranks, only in ways that can be undone.
  *
  * <p>Outside a CPU cgroup, Linux shares the cores among sessions (autogroups), and any user may
- * move a session's nice value both ways. Inside a CPU cgroup, the nice values of threads count, and restoring
- * those values needs a privilege. Any thread.
+ * move a session's nice value both ways. Inside a CPU cgroup, the nice values of threads count, and
+ * restoring those values needs a privilege. Any thread.
  */
 public final class LowPriority {
   /** A third of a rank's weight. At 19 a spare would take minutes on a host without a free core. */
@@ -30,7 +30,10 @@ public final class LowPriority {
   private boolean threadsLow;
   private boolean sessionLow;
 
-  /** Whether this process may restore a thread's priority, probed on a thread that is not used again. */
+  /**
+   * Whether this process may restore a thread's priority, probed on a thread that is not used
+   * again.
+   */
   private static final class Threads {
     static final int USUAL = Posix.priority(0);
     static final boolean CAN_RETURN = canReturn(USUAL);
@@ -68,7 +71,10 @@ public final class LowPriority {
     }
   }
 
-  /** Returns false if the change is to be tried again: a host takes ten unprivileged changes a second. */
+  /**
+   * Returns false if the change is to be tried again: a host takes ten unprivileged changes a
+   * second.
+   */
   private boolean setSession(int nice) {
     var file = Path.of("/proc", Long.toString(pid), "autogroup");
     if (!Files.isWritable(file)) {

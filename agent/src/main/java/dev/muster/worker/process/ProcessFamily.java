@@ -11,8 +11,8 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /**
- * A process that was started here, and its descendants: the processes of its group,
- * and the processes that have left the group, as daemons do, but bear its {@link LaunchMark}.
+ * A process that was started here, and its descendants: the processes of its group, and the
+ * processes that have left the group, as daemons do, but bear its {@link LaunchMark}.
  *
  * <p>The signal to end goes to that process first and alone: data loaders that end with a rank
  * break the checkpoint that it saves. Once it has ended, the remaining processes are signalled,

@@ -29,10 +29,11 @@ import java.util.concurrent.TimeoutException;
  *
  * <p>All starts happen on one platform thread that lives as long as the launcher: a child that
  * asked to die with its parent (PR_SET_PDEATHSIG) dies with the parent's <em>thread</em>. Ends are
- * noticed by the operating system's exit notification, never by polling. The descendants of a failed process
- * are killed at once, because the next process needs their memory and devices. If the process was
- * asked to end, or has done its work, its descendants are given time, and its exit is reported after theirs.
- * The descendants of a process that has succeeded are not killed, as under torchrun.
+ * noticed by the operating system's exit notification, never by polling. The descendants of a
+ * failed process are killed at once, because the next process needs their memory and devices. If
+ * the process was asked to end, or has done its work, its descendants are given time, and its exit
+ * is reported after theirs. The descendants of a process that has succeeded are not killed, as
+ * under torchrun.
  *
  * <p>The group comes from the {@code setsid} utility (util-linux, busybox), which replaces itself
  * by the command, so the pid is the group. Without it a process stays in the launcher's group; then
@@ -117,10 +118,7 @@ public final class ProcessLauncher implements WorkerLauncher {
     runs(Child.of(process), mark, spec, listener);
   }
 
-  /**
-   * The {@link LaunchMark} of a process that is started next; all these marks are equally
-   * long.
-   */
+  /** The {@link LaunchMark} of a process that is started next; all these marks are equally long. */
   public static String newMark() {
     return "%d-%019d".formatted(ProcessHandle.current().pid(), System.nanoTime());
   }
@@ -174,7 +172,10 @@ public final class ProcessLauncher implements WorkerLauncher {
     listener.started(started.process.handle().pid());
   }
 
-  /** The warden learns the mark before the process exists, because the agent may be killed at any instant. */
+  /**
+   * The warden learns the mark before the process exists, because the agent may be killed at any
+   * instant.
+   */
   private Process startMarked(ProcessBuilder builder, String mark) throws IOException {
     builder.environment().put(LaunchMark.VARIABLE, mark);
     if (warden == null) {
@@ -365,8 +366,8 @@ public final class ProcessLauncher implements WorkerLauncher {
   }
 
   /**
-   * Kills all groups that still run and waits until their exits are reported; then the warden has nothing
-   * left to guard.
+   * Kills all groups that still run and waits until their exits are reported; then the warden has
+   * nothing left to guard.
    */
   @Override
   public void close() {

@@ -4,8 +4,9 @@ import dev.muster.os.Posix;
 import java.util.List;
 
 /**
- * Ends a JVM at once, after the caller has closed its resources. {@link System#exit} waits 300 ms for threads in native
- * code, and the poller of virtual threads never leaves native code, so every run would end 300 ms later.
+ * Ends a JVM at once, after the caller has closed its resources. {@link System#exit} waits 300 ms
+ * for threads in native code, and the poller of virtual threads never leaves native code, so every
+ * run would end 300 ms later.
  */
 public final class QuickExit {
   /** These variables load profilers and recorders, which write their files when the JVM exits. */

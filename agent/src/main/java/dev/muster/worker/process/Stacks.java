@@ -14,8 +14,8 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Reads the stacks of a process's threads from its own runtime: from a JVM with the JDK's {@code jcmd},
- * and from Python with its {@code faulthandler}, which needs no interpreter lock and so also
+ * Reads the stacks of a process's threads from its own runtime: from a JVM with the JDK's {@code
+ * jcmd}, and from Python with its {@code faulthandler}, which needs no interpreter lock and so also
  * works in a hung process. The process continues undisturbed.
  */
 public final class Stacks {
@@ -82,7 +82,10 @@ public final class Stacks {
 
   // ---- Python
 
-  /** Returns the file to which Python dumps its stacks: a private file, or its standard error. Empty if it has no handler for the signal. */
+  /**
+   * Returns the file to which Python dumps its stacks: a private file, or its standard error. Empty
+   * if it has no handler for the signal.
+   */
   private static Optional<Path> ofPython(long pid) {
     try {
       boolean python =

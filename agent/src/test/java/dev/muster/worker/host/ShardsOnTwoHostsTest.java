@@ -47,7 +47,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Two agents with a large shard each, in real files. The test acts as their ranks and their master. */
+/**
+ * Two agents with a large shard each, in real files. The test acts as their ranks and their master.
+ */
 @Timeout(120)
 class ShardsOnTwoHostsTest {
   private static final long SHARD_BYTES = HeldSnapshots.IN_PLACE_BYTES_MIN;

@@ -32,7 +32,10 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(120)
 @Tag("slow")
 class PreloadingLauncherTest {
-  /** The script prints whether it has loaded its library itself; {@code getpid} would prevent the preload. */
+  /**
+   * The script prints whether it has loaded its library itself; {@code getpid} would prevent the
+   * preload.
+   */
   private static final String SCRIPT =
       "import os, sys, library\n"
           + "print(library.loaded_by == os.readlink('/proc/self'),"

@@ -31,7 +31,10 @@ import org.junit.jupiter.params.provider.CsvSource;
 @Timeout(120)
 @Tag("slow")
 class RankSparesTest {
-  /** The library reads the rank, and records whether it was imported before the file {@code restart} existed. */
+  /**
+   * The library reads the rank, and records whether it was imported before the file {@code restart}
+   * existed.
+   */
   private static final String LIBRARY =
       """
       import os, time

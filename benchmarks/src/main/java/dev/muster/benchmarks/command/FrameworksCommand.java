@@ -160,7 +160,8 @@ final class FrameworksCommand extends BenchmarkCommand {
 
   private boolean compare(Framework framework, Path folder) throws IOException {
     int steps = Kill.stepsFor(Math.max(kills, restarts));
-    var undisturbed = Launcher.TORCHRUN.run(python, framework, folder.resolve("calm"), steps, List.of());
+    var undisturbed =
+        Launcher.TORCHRUN.run(python, framework, folder.resolve("calm"), steps, List.of());
     if (!undisturbed.finished()) {
       say(framework + ": the undisturbed run under torchrun failed");
       return false;
@@ -212,7 +213,9 @@ final class FrameworksCommand extends BenchmarkCommand {
         format("%.2f", Median.of(seconds)),
         format("%.2f", Collections.max(seconds)),
         record.mostRedone(),
-        launcher == Launcher.ELASTIC ? verdict(record.parameters().equals(undisturbed.parameters())) : "-",
+        launcher == Launcher.ELASTIC
+            ? verdict(record.parameters().equals(undisturbed.parameters()))
+            : "-",
         verdict(
             launcher == Launcher.ELASTIC
                 ? record.losses().equals(undisturbed.losses())

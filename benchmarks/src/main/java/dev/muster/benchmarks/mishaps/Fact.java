@@ -2,7 +2,9 @@ package dev.muster.benchmarks.mishaps;
 
 import java.util.Set;
 
-/** An action or an observation of the campaign in a run. The oracles read the facts in their order. */
+/**
+ * An action or an observation of the campaign in a run. The oracles read the facts in their order.
+ */
 sealed interface Fact {
   /** Where a state is, which decides the mishaps that can destroy the state. */
   enum Place {

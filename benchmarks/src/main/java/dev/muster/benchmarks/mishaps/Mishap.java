@@ -62,8 +62,8 @@ record Mishap(Kind kind, Phase phase, long step, int rank) {
   private static final int STEPS_OVERDUE = 12;
 
   /**
-   * Returns whether the mishap is due. Not every script shows every phase, so a mishap whose phase has
-   * not come takes a later step, or the end of the loop.
+   * Returns whether the mishap is due. Not every script shows every phase, so a mishap whose phase
+   * has not come takes a later step, or the end of the loop.
    */
   boolean isDue(Phase now, int nowRank, long nowStep) {
     if (phase == Phase.BETWEEN_STARTS || nowRank != rank) {

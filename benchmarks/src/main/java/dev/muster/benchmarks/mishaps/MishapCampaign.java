@@ -124,7 +124,8 @@ public final class MishapCampaign {
   }
 
   private Outcome judge(Plan plan, JobFiles files) throws InterruptedException {
-    var mishapRun = new MishapRun(plan, files, () -> settings.musterRun().get().python(settings.python()));
+    var mishapRun =
+        new MishapRun(plan, files, () -> settings.musterRun().get().python(settings.python()));
     var breaches = new ArrayList<String>();
     try {
       mishapRun.run();

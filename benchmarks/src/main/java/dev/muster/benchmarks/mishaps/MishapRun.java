@@ -19,8 +19,8 @@ import java.util.Set;
 import java.util.function.Supplier;
 
 /**
- * One run of the campaign. It repeats the user's line until the line succeeds or an oracle objects, and
- * causes each mishap while a rank waits in the probe. One lock orders all facts.
+ * One run of the campaign. It repeats the user's line until the line succeeds or an oracle objects,
+ * and causes each mishap while a rank waits in the probe. One lock orders all facts.
  */
 final class MishapRun {
   /** A step takes long enough for checkpoints to be written and deleted while the script trains. */

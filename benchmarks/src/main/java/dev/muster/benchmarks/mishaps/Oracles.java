@@ -57,8 +57,8 @@ final class Oracles {
   }
 
   /**
-   * A checkpoint of Muster is deleted only when enough newer ones are complete; on a full disk, one is
-   * enough. The scripts keep all their own checkpoints.
+   * A checkpoint of Muster is deleted only when enough newer ones are complete; on a full disk, one
+   * is enough. The scripts keep all their own checkpoints.
    */
   static Optional<String> vanished(List<Fact> facts) {
     var before = new HashMap<Place, Set<Long>>();

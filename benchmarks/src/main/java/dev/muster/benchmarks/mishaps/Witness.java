@@ -62,7 +62,9 @@ final class Witness {
     add(new Fact.Lost(Place.HOST));
   }
 
-  /** Notes the end of a start, after the states and the logged deletions that the start has left. */
+  /**
+   * Notes the end of a start, after the states and the logged deletions that the start has left.
+   */
   void exited(Host host, int code) throws IOException {
     look(host);
     SavedStates.loggedDeletions(log(), files.job().resolve("runs")).stream()

@@ -60,7 +60,9 @@ public final class LargeModels {
     this.large = large;
   }
 
-  /** Returns the table in Markdown and its assumptions, or a line that names the missing sections. */
+  /**
+   * Returns the table in Markdown and its assumptions, or a line that names the missing sections.
+   */
   public static List<String> lines(List<Samples> sizes) {
     var complete = sizes.stream().filter(size -> size.has(NEEDED)).toList();
     if (complete.size() < 2) {
@@ -135,7 +137,9 @@ public final class LargeModels {
         model.shareMb() / (connections * S3_MB_PER_SECOND), seconds(model, Figure.LINK));
   }
 
-  /** Continues the line through both sizes, because a part of each figure is the same at any size. */
+  /**
+   * Continues the line through both sizes, because a part of each figure is the same at any size.
+   */
   private double extrapolated(Model model, ToDoubleFunction<Samples> value, double leastPerMb) {
     double perMb =
         (value.applyAsDouble(large) - value.applyAsDouble(small))

@@ -114,7 +114,9 @@ class SuitePartsTest {
     return tags;
   }
 
-  /** Returns paths relative to the checkout. Builds, runs and virtual environments are not searched. */
+  /**
+   * Returns paths relative to the checkout. Builds, runs and virtual environments are not searched.
+   */
   private static List<Path> files(String glob) throws IOException {
     var matcher = HOME.getFileSystem().getPathMatcher(glob);
     var found = new ArrayList<Path>();

@@ -22,7 +22,9 @@ class KubernetesScenarioTest {
   private static final List<String> ODD_WORDS =
       List.of("$(HOME)", "$$", "a \"b\" \\c: #d", "x\ny", "no", "1e3", "", "@odd.sh", "--");
 
-  /** This script ends with 93 only if it got its arguments, and once process 1 has reaped an orphan. */
+  /**
+   * This script ends with 93 only if it got its arguments, and once process 1 has reaped an orphan.
+   */
   private static final String ODD_SCRIPT =
       """
       [ "$(printf '[%%s]' "$@" "$WORD")" = %s ] || exit 1

@@ -22,7 +22,8 @@ final class CheckReport {
 
   private CheckReport() {}
 
-  static List<String> lines(List<Finding> findings, Map<String, String> environment, String runOutput) {
+  static List<String> lines(
+      List<Finding> findings, Map<String, String> environment, String runOutput) {
     var lines = new ArrayList<String>();
     lines.add("muster " + Version.text() + Version.commit().map(", commit "::concat).orElse(""));
     lines.add("\n## findings");

@@ -64,9 +64,9 @@ final class DeviceCheck {
   }
 
   /**
-   * Reports how large a state fits in host memory. The state's size is unknown before the script runs, so the
-   * warning assumes half of one GPU, as with replicas that leave room for activations. A state that
-   * is sharded across nodes is taken to fill half of each GPU.
+   * Reports how large a state fits in host memory. The state's size is unknown before the script
+   * runs, so the warning assumes half of one GPU, as with replicas that leave room for activations.
+   * A state that is sharded across nodes is taken to fill half of each GPU.
    *
    * @param holders nodes that keep each shard; 1 on a single node or without copies
    */
@@ -87,6 +87,8 @@ final class DeviceCheck {
             "snapshots",
             text
                 + ", and more goes to disk; "
-                + (sharedBytes < usableBytes ? "enlarge /dev/shm (--shm-size)" : "request more memory"));
+                + (sharedBytes < usableBytes
+                    ? "enlarge /dev/shm (--shm-size)"
+                    : "request more memory"));
   }
 }

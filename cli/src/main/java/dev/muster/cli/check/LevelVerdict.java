@@ -45,7 +45,9 @@ final class LevelVerdict {
       if (rankSteps.stream().filter(step -> step.number() == 0).count() > 1) {
         return Finding.fail(subject, "training began again at step 0, so no saved state loaded");
       }
-      redone = Math.max(redone, rankSteps.size() - rankSteps.stream().map(Step::number).distinct().count());
+      redone =
+          Math.max(
+              redone, rankSteps.size() - rankSteps.stream().map(Step::number).distinct().count());
       pauseMillis = Math.max(pauseMillis, longestPauseMillis(rankSteps));
     }
     return Finding.ok(

@@ -21,8 +21,8 @@ record Manifests(PodTemplate pod, String namespace, Map<String, String> labels, 
   private static final List<Integer> REPLACE = List.of(75, 143);
 
   /**
-   * The exit codes that fail the Job: the run has failed, its line is wrong, a retry would not help, its result is in doubt, or a
-   * user has stopped it.
+   * The exit codes that fail the Job: the run has failed, its line is wrong, a retry would not
+   * help, its result is in doubt, or a user has stopped it.
    */
   private static final List<Integer> FAIL = List.of(1, 2, 93, 94, 130);
 
@@ -131,7 +131,9 @@ record Manifests(PodTemplate pod, String namespace, Map<String, String> labels, 
     return map("action", action, "onExitCodes", exit);
   }
 
-  /** The JobSet has no failure policy, because a JobSet's restart would end the pods that survived. */
+  /**
+   * The JobSet has no failure policy, because a JobSet's restart would end the pods that survived.
+   */
   private Map<String, Object> jobSetSpec(Map<String, Object> jobLabels) {
     var job =
         map("metadata", jobLabels.isEmpty() ? null : map("labels", jobLabels), "spec", jobSpec());

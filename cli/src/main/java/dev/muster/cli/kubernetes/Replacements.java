@@ -10,8 +10,8 @@ import java.util.Map;
 import java.util.stream.IntStream;
 
 /**
- * The objects that a run needs to replace its pods: an account with rights to its own Job, and the blocker pods
- * that {@code dev.muster.scheduler.kubernetes} describes.
+ * The objects that a run needs to replace its pods: an account with rights to its own Job, and the
+ * blocker pods that {@code dev.muster.scheduler.kubernetes} describes.
  *
  * @param name the name of the run's Kubernetes objects
  * @param cap the value of {@code --replace-nodes}; 0: the run needs nothing

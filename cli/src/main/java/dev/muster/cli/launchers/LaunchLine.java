@@ -14,9 +14,9 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
 
 /**
- * Rewrites a line of {@code muster run} that holds another launcher's line. That launcher is either the
- * command ({@code muster run deepspeed --num_gpus 2 train.py}), or its flags stand among Muster's
- * ({@code muster run --num_gpus 2 train.py}). Where both set a flag, Muster's own wins.
+ * Rewrites a line of {@code muster run} that holds another launcher's line. That launcher is either
+ * the command ({@code muster run deepspeed --num_gpus 2 train.py}), or its flags stand among
+ * Muster's ({@code muster run --num_gpus 2 train.py}). Where both set a flag, Muster's own wins.
  */
 public final class LaunchLine {
   private static final String WORKERS = "--workers";
@@ -243,7 +243,10 @@ public final class LaunchLine {
       throw UserError.usage(
           "%s %s contradicts the line of %s, which starts %s per node; leave out %1$s"
               .formatted(
-                  count.name(), count.value(), String.join(" ", launcher.program()), launcherRanks));
+                  count.name(),
+                  count.value(),
+                  String.join(" ", launcher.program()),
+                  launcherRanks));
     }
   }
 

@@ -4,7 +4,9 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 
-/** Recognizes launchers whose lines Muster cannot read. Run as a rank, each would start all ranks. */
+/**
+ * Recognizes launchers whose lines Muster cannot read. Run as a rank, each would start all ranks.
+ */
 final class OtherLaunchers {
   /** Each is a program, or a module of {@code python -m}, with the subcommand that launches. */
   private static final Set<String> NAMES =

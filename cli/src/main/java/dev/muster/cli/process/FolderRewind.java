@@ -14,8 +14,8 @@ import java.util.List;
 import java.util.Objects;
 
 /**
- * Applies a rewind to the folder of a run without a name. The next master has no journal, so
- * it takes the generation from {@code progress.json} and the checkpoints from the storage.
+ * Applies a rewind to the folder of a run without a name. The next master has no journal, so it
+ * takes the generation from {@code progress.json} and the checkpoints from the storage.
  */
 public final class FolderRewind {
   private FolderRewind() {}

@@ -54,7 +54,9 @@ public final class LeftoverSnapshots {
         .max();
   }
 
-  /** Returns a summary with the steps that agents have saved or kept after the result was written. */
+  /**
+   * Returns a summary with the steps that agents have saved or kept after the result was written.
+   */
   static List<String> addTo(
       List<String> summary, OptionalLong kept, Result result, RunFolder folder) throws IOException {
     var lines = new ArrayList<>(summary);

@@ -58,8 +58,9 @@ final class MasterService extends Service {
   }
 
   /**
-   * Asks one of several masters to exit and leave the run to the other masters; a leader hands over first. The
-   * master of {@code muster master} takes the end of its input for the death of that command.
+   * Asks one of several masters to exit and leave the run to the other masters; a leader hands over
+   * first. The master of {@code muster master} takes the end of its input for the death of that
+   * command.
    */
   void dismiss() {
     if (isShown()) {

@@ -28,8 +28,8 @@ import java.util.function.Consumer;
 import java.util.stream.Stream;
 
 /**
- * The place of a node that meets the other nodes at the run's checkpoint location. It has one agent, and
- * its master comes and goes with a seat, as the {@link Rendezvous} decides.
+ * The place of a node that meets the other nodes at the run's checkpoint location. It has one
+ * agent, and its master comes and goes with a seat, as the {@link Rendezvous} decides.
  */
 public final class NamedPlace implements RunPlace {
   /** How long a node that knows of the run's end waits for storage to record it. */
@@ -139,7 +139,9 @@ public final class NamedPlace implements RunPlace {
       processes.dropMaster();
       seat = null;
     }
-    if (membership.seat().isEmpty() && addresses.equals(writtenAddresses) && !watch.changed(folder.root())) {
+    if (membership.seat().isEmpty()
+        && addresses.equals(writtenAddresses)
+        && !watch.changed(folder.root())) {
       return;
     }
     if (seat == null && Files.notExists(folder.secret())) {

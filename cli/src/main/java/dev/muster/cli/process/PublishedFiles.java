@@ -15,9 +15,7 @@ final class PublishedFiles {
 
   private PublishedFiles() {}
 
-  /**
-   * Returns a file's text without the arguments of reloads and the rest of their sentences.
-   */
+  /** Returns a file's text without the arguments of reloads and the rest of their sentences. */
   static String withoutArguments(String name, String text) {
     var described = name.endsWith(".html") ? IN_HTML : IN_JSON;
     return text.contains("reload") ? described.matcher(text).replaceAll(HIDDEN) : text;

@@ -20,8 +20,8 @@ import java.util.Queue;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Shows a run: its events, its progress and its ranks' output. The display has its own thread, since
- * a blocked console (a pager, Ctrl-S, a slow link) must not hold up the end of a run.
+ * Shows a run: its events, its progress and its ranks' output. The display has its own thread,
+ * since a blocked console (a pager, Ctrl-S, a slow link) must not hold up the end of a run.
  */
 final class RunDisplay {
   private static final long POLL_NS = TimeUnit.MILLISECONDS.toNanos(100);
@@ -88,7 +88,8 @@ final class RunDisplay {
       boolean showsOutput) {
     this.folder = folder;
     this.screen = screen;
-    this.pace = new LookPace(POLL_NS, screen.terminal() ? IDLE_POLL_NS : 2 * IDLE_POLL_NS, startedNs);
+    this.pace =
+        new LookPace(POLL_NS, screen.terminal() ? IDLE_POLL_NS : 2 * IDLE_POLL_NS, startedNs);
     this.reportsSteps = worker.managed();
     this.showsOutput = showsOutput;
     this.reader = new RunReader(folder);

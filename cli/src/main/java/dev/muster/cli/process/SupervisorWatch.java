@@ -5,9 +5,9 @@ import dev.muster.os.ProcessExit;
 import java.util.concurrent.locks.LockSupport;
 
 /**
- * Ends the agent of a named run when its {@code muster run} is killed. Without that command the agent would
- * never learn of new masters, and would block the node's name when the line is run again. Standard
- * input cannot show this, because it belongs to the ranks.
+ * Ends the agent of a named run when its {@code muster run} is killed. Without that command the
+ * agent would never learn of new masters, and would block the node's name when the line is run
+ * again. Standard input cannot show this, because it belongs to the ranks.
  */
 public final class SupervisorWatch {
   private static final String PROPERTY = "muster.supervisor";

@@ -53,7 +53,8 @@ public record BucketToken(SmallFiles files) {
 
   private static Sealing sealing(Credential credential, String salt) {
     var password = credential.secret().toCharArray();
-    var spec = new PBEKeySpec(password, salt.getBytes(UTF_8), PBKDF2_ITERATIONS, Secret.BYTES * Byte.SIZE);
+    var spec =
+        new PBEKeySpec(password, salt.getBytes(UTF_8), PBKDF2_ITERATIONS, Secret.BYTES * Byte.SIZE);
     try {
       var key = SecretKeyFactory.getInstance("PBKDF2WithHmacSHA512").generateSecret(spec);
       return new Sealing(Secret.of(key.getEncoded()));

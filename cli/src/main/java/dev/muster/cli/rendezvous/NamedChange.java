@@ -10,7 +10,8 @@ public final class NamedChange {
   private NamedChange() {}
 
   /**
-   * Proposes the record with the line's job. The line replaces the arguments and settings of reloads.
+   * Proposes the record with the line's job. The line replaces the arguments and settings of
+   * reloads.
    *
    * @return false if the run is running, or another node has changed the record meanwhile
    */

@@ -16,8 +16,8 @@ import java.util.Set;
 import java.util.UUID;
 
 /**
- * Applies a rewind to the rendezvous of a named run. The run gets another id, so every node
- * treats its run folder and its snapshots as those of an earlier run, whenever it comes back.
+ * Applies a rewind to the rendezvous of a named run. The run gets another id, so every node treats
+ * its run folder and its snapshots as those of an earlier run, whenever it comes back.
  */
 public final class NamedRewind {
   /** Six heartbeats in an object store, after which a newcomer declares a seat's holder dead. */

@@ -30,7 +30,8 @@ public final class Rendezvous {
   private final Participant participant;
   private final Thread pollThread =
       Thread.ofPlatform().daemon().name("rendezvous").unstarted(this::look);
-  private final Thread heartbeatThread = Thread.ofPlatform().daemon().name("heartbeat").unstarted(this::beat);
+  private final Thread heartbeatThread =
+      Thread.ofPlatform().daemon().name("heartbeat").unstarted(this::beat);
 
   private Consumer<String> say;
   private Runnable onChange = () -> {};
@@ -54,7 +55,10 @@ public final class Rendezvous {
     this.participant = new Participant(store, own, ProbeBatch::ask, heartbeatNs, System.nanoTime());
   }
 
-  /** Before the start: sets the action that runs when {@link #membership} or {@link #end} has changed. */
+  /**
+   * Before the start: sets the action that runs when {@link #membership} or {@link #end} has
+   * changed.
+   */
   public void onChange(Runnable action) {
     onChange = action;
   }

@@ -33,7 +33,10 @@ public final class RunSigning {
   private boolean isStopped;
 
   private RunSigning(
-      RendezvousStore unverified, RunRecord storedRecord, Revision revision, boolean predatesSignatures) {
+      RendezvousStore unverified,
+      RunRecord storedRecord,
+      Revision revision,
+      boolean predatesSignatures) {
     this.predatesSignatures = predatesSignatures;
     this.unverified = unverified;
     this.storedRecord = storedRecord;
@@ -43,7 +46,8 @@ public final class RunSigning {
   /**
    * Reads the record and the reload that would be signed, from a store without a key.
    *
-   * @param tokens the tokens that may have encrypted the record, in addition to the one in the store
+   * @param tokens the tokens that may have encrypted the record, in addition to the one in the
+   *     store
    */
   public static RunSigning of(RendezvousStore unverified, Token... tokens) throws IOException {
     var storedRecord =
@@ -51,7 +55,12 @@ public final class RunSigning {
             .record()
             .orElseThrow(
                 () -> UserError.usage("no named run has begun here: place=" + unverified.place()));
-    if (Stream.of(storedRecord.name(), storedRecord.id(), storedRecord.job(), storedRecord.attempt(), storedRecord.round())
+    if (Stream.of(
+            storedRecord.name(),
+            storedRecord.id(),
+            storedRecord.job(),
+            storedRecord.attempt(),
+            storedRecord.round())
         .anyMatch(Objects::isNull)) {
       throw UserError.usage(
           "this is no record of a run; delete it: place=%s file=%s"
@@ -124,7 +133,8 @@ public final class RunSigning {
   }
 
   /**
-   * Signs the record that was read, unless the run has an authentic record. Several nodes may do so at once.
+   * Signs the record that was read, unless the run has an authentic record. Several nodes may do so
+   * at once.
    *
    * @return whether the run lacked an authentic record
    * @throws UserError if the run is running
@@ -145,7 +155,10 @@ public final class RunSigning {
     long number = storedRecord.round().number();
     var vacant = new Round(number, 1, Map.of(), "the record is signed", number);
     if (signed.propose(
-        storedRecord.next(attempt, vacant, storedRecord.outcome()).revised(revision).after(storedRecord.version()))) {
+        storedRecord
+            .next(attempt, vacant, storedRecord.outcome())
+            .revised(revision)
+            .after(storedRecord.version()))) {
       if (revision.number() > 0) {
         signed.revision(storedRecord).write(revision);
       }

@@ -14,8 +14,9 @@ import java.util.TreeMap;
 
 /**
  * The stored form of a {@link RunRecord}. All of it is encrypted, since a script's arguments may be
- * secrets. In addition, it has in clear the fields that a reader without the key needs: the state of the run, and
- * digests by which a run that gets another token still recognizes its job. Pure but for the nonce.
+ * secrets. In addition, it has in clear the fields that a reader without the key needs: the state
+ * of the run, and digests by which a run that gets another token still recognizes its job. Pure but
+ * for the nonce.
  */
 public final class SealedRecord {
   private static final String DIGEST = "sha256:";

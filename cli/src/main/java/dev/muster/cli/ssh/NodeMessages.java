@@ -4,10 +4,10 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * The messages between the launcher and a host, one line of JSON each. The launcher sends a
- * {@link Question}, the host answers with {@link #MARK} and its {@link Facts}, and the launcher
- * sends a {@link Start}. After that each line of the launcher is a signal's number, or 0 for a
- * heartbeat, and the host's output is that of {@code muster run}.
+ * The messages between the launcher and a host, one line of JSON each. The launcher sends a {@link
+ * Question}, the host answers with {@link #MARK} and its {@link Facts}, and the launcher sends a
+ * {@link Start}. After that each line of the launcher is a signal's number, or 0 for a heartbeat,
+ * and the host's output is that of {@code muster run}.
  */
 final class NodeMessages {
   /** Distinguishes the answer from the output of the user's shell at its start. */

@@ -33,7 +33,10 @@ import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
 
-/** The program that ssh starts on a host: it answers the launcher's question, then runs the host's line. */
+/**
+ * The program that ssh starts on a host: it answers the launcher's question, then runs the host's
+ * line.
+ */
 public final class SshNode {
   /** The word after {@code muster}. Users do not type it, so no help lists it. */
   public static final String COMMAND = "ssh-node";

@@ -153,7 +153,9 @@ final class SimulatedNodes {
       }
     }
 
-    /** A seat changes hands only in a round with three seats, and never while its holder answers. */
+    /**
+     * A seat changes hands only in a round with three seats, and never while its holder answers.
+     */
     private void requireOnlyHolder() {
       var former = seat().isEmpty() ? null : seated.put(round() + seat(), this);
       if (former != null) {

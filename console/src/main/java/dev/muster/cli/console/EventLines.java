@@ -170,7 +170,9 @@ public final class EventLines {
     return next == null || next.lostSteps() == Recovery.UNKNOWN ? "" : "; " + EventText.group(next);
   }
 
-  /** A group can end without a failed worker, such as by a broken collective: a line then says why. */
+  /**
+   * A group can end without a failed worker, such as by a broken collective: a line then says why.
+   */
   private List<String> recovered(Event event, String text) {
     var lines = new ArrayList<String>();
     if (revoked != null && !failureShown) {

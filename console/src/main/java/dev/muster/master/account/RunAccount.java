@@ -16,10 +16,10 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * The account and the history of a run, from its master's reports: lines of {@code
- * events.jsonl} and {@code history.jsonl} in the order of time. Gaps in the lines are filled
- * from later reports (the phases of a recovery), or with the mean (half a step, where the time of
- * the last commit is unknown). Not thread-safe.
+ * The account and the history of a run, from its master's reports: lines of {@code events.jsonl}
+ * and {@code history.jsonl} in the order of time. Gaps in the lines are filled from later reports
+ * (the phases of a recovery), or with the mean (half a step, where the time of the last commit is
+ * unknown). Not thread-safe.
  */
 public final class RunAccount {
   private static final long MS = 1_000_000L;

@@ -57,7 +57,8 @@ public final class ConsoleOutlet implements RunReport.Outlet, Console.Published 
   /**
    * Writes the report, and serves the run to browsers on loopback and to JMX while it lasts.
    *
-   * @param beans registers the beans; called with the first report, off the start-up path of the master
+   * @param beans registers the beans; called with the first report, off the start-up path of the
+   *     master
    */
   public ConsoleOutlet(
       RunFolder folder,

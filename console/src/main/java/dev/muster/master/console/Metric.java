@@ -297,7 +297,12 @@ record Metric(
     return overhead == null
         ? Map.of()
         : Map.of(
-            "bookkeeping", overhead.bookkeeping(), "checks", overhead.checks(), "snapshots", overhead.snapshots());
+            "bookkeeping",
+            overhead.bookkeeping(),
+            "checks",
+            overhead.checks(),
+            "snapshots",
+            overhead.snapshots());
   }
 
   private static double of(RunView view, ToDoubleFunction<Utilization> figure) {

@@ -33,8 +33,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The record of a named run beside its checkpoints, for the masters of later commands on other
- * nodes. The leader rewrites one file until the file is full. The files are encrypted, since events may
- * quote a script's arguments. Thread-safe; a thread of its own uses the storage.
+ * nodes. The leader rewrites one file until the file is full. The files are encrypted, since events
+ * may quote a script's arguments. Thread-safe; a thread of its own uses the storage.
  */
 final class RecordArchive {
   private static final Logger LOG = LoggerFactory.getLogger(RecordArchive.class);

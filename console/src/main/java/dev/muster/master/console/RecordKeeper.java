@@ -16,8 +16,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps the {@link RunRecord} of a living master: reads the lines of earlier masters, writes
- * {@code history.jsonl} and the archive, and lends the record to the views. Thread-safe.
+ * Keeps the {@link RunRecord} of a living master: reads the lines of earlier masters, writes {@code
+ * history.jsonl} and the archive, and lends the record to the views. Thread-safe.
  */
 public final class RecordKeeper implements RunReport.Keeper {
   private static final Logger LOG = LoggerFactory.getLogger(RecordKeeper.class);

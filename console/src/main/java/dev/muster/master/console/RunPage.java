@@ -26,8 +26,8 @@ import java.util.Map;
 import java.util.stream.Collectors;
 
 /**
- * The page of a run, part by part: as {@code report.html} when the run has ended, and as the dashboard before.
- * Every heading is a finding.
+ * The page of a run, part by part: as {@code report.html} when the run has ended, and as the
+ * dashboard before. Every heading is a finding.
  */
 public final class RunPage {
   private static final int RANKS_MAX = 1000;

@@ -20,8 +20,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One master's links to the other masters. Each link carries messages only from this
- * master to the other. A message is lost if there is no link. Any thread.
+ * One master's links to the other masters. Each link carries messages only from this master to the
+ * other. A message is lost if there is no link. Any thread.
  */
 public final class MasterLinks {
   private static final Logger LOG = LoggerFactory.getLogger(MasterLinks.class);
@@ -54,7 +54,8 @@ public final class MasterLinks {
   /**
    * Connects to the other masters in the background, and again whenever a link is lost.
    *
-   * @param round is sent with every message, for {@link #ofOwnRound}; 0 unless the run is a named one
+   * @param round is sent with every message, for {@link #ofOwnRound}; 0 unless the run is a named
+   *     one
    * @param addresses returns the HOST:PORT of a seat, or nothing; asked before every attempt
    */
   public static MasterLinks start(
@@ -96,8 +97,8 @@ public final class MasterLinks {
   }
 
   /**
-   * Returns another master's message; empty if that master belongs to another round. Such a master still has the
-   * run's certificates, and the address that it knows may be this master's by now.
+   * Returns another master's message; empty if that master belongs to another round. Such a master
+   * still has the run's certificates, and the address that it knows may be this master's by now.
    */
   public Optional<byte[]> ofOwnRound(byte[] received) {
     if (round == 0) {

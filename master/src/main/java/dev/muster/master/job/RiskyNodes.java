@@ -70,7 +70,9 @@ final class RiskyNodes {
   /** One reason for a node is enough: two reasons would alternate, and be logged each time. */
   private boolean isFaulty(NodeRisk risk, Effects<JobEvent> fx) {
     var warning = warnings.get(risk.node());
-    return warning != null && warning.reason.startsWith(OWN) && fx.nowNs() - warning.lastNs < SETTLE_NS;
+    return warning != null
+        && warning.reason.startsWith(OWN)
+        && fx.nowNs() - warning.lastNs < SETTLE_NS;
   }
 
   /** Returns the warning of a scheduler or a cloud that is in force for this node. */

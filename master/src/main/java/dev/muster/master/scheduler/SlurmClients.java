@@ -39,7 +39,8 @@ class SlurmClients {
    * Returns the command's standard output. The command runs in an empty folder, where scontrol
    * leaves scripts.
    */
-  String run(List<String> command, Map<String, String> extraVariables, String input) throws IOException {
+  String run(List<String> command, Map<String, String> extraVariables, String input)
+      throws IOException {
     var folder = Files.createTempDirectory("muster-slurm");
     try {
       var builder =

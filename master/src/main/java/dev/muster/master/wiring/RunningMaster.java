@@ -353,9 +353,7 @@ public final class RunningMaster {
             why -> result.completeExceptionally(new QuorumLostException(why)),
             () ->
                 checks.schedule(
-                    system,
-                    settled ? SOLE_LOOK : LOOK,
-                    () -> look(isolation, leaderless, warmUp)));
+                    system, settled ? SOLE_LOOK : LOOK, () -> look(isolation, leaderless, warmUp)));
   }
 
   private LeaderInbox.Place lead(SharedLog.Term term) throws IOException {

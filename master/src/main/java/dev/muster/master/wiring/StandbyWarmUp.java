@@ -7,9 +7,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Warms up a standby while another master leads: reads the journal as a new leader would, and throws
- * the result away. A JVM that reads it for the first time takes most of a second, in which no
- * master decides. One thread decides, any may read.
+ * Warms up a standby while another master leads: reads the journal as a new leader would, and
+ * throws the result away. A JVM that reads it for the first time takes most of a second, in which
+ * no master decides. One thread decides, any may read.
  */
 final class StandbyWarmUp {
   private static final Logger LOG = LoggerFactory.getLogger(StandbyWarmUp.class);

@@ -150,7 +150,8 @@ public final class Authority {
    */
   public Identity identityOf(String host, Instant now) {
     var fresh = freshKeys();
-    var ofHost = certificate(Role.MASTER.name(), fresh.getPublic(), now, VALIDITY, false, names(host));
+    var ofHost =
+        certificate(Role.MASTER.name(), fresh.getPublic(), now, VALIDITY, false, names(host));
     return new Identity(fresh.getPrivate(), List.of(ofHost, own(now)));
   }
 

@@ -42,7 +42,9 @@ record Kueue(KubernetesClient client) {
   /** Returns why the Job's newest size is not admitted. */
   Delay delay(Job job) throws IOException {
     var metadata = job.getMetadata();
-    var text = call(() -> client.raw(WORKLOADS.formatted(metadata.getNamespace(), PREFIX, metadata.getUid())));
+    var text =
+        call(() ->
+            client.raw(WORKLOADS.formatted(metadata.getNamespace(), PREFIX, metadata.getUid())));
     if (text == null) {
       return Delay.NONE;
     }

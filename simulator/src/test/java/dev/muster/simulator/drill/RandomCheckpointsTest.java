@@ -24,7 +24,9 @@ class RandomCheckpointsTest {
    * Each found a fault: a host that restarted before it was given up, and told that its memory is
    * empty, was asked for snapshots again and again (38, 88); a group whose snapshots could not be
    * fetched was told of as if its members had lost what they held before (957); members that had
-   * not got to a shard of their new group were taken for whole in the next (910094).
+   * not got to a shard of their new group were taken for whole in the next (910094). The invariants
+   * refused a stop at damaged states (672, 1390), a paused master's verdict on a host that had
+   * rebooted (1639), and the checkpoint of a group without a step (1808).
    */
   @ParameterizedTest
   @ValueSource(longs = {38, 88, 672, 957, 1390, 1639, 1808, 910094})

@@ -37,7 +37,10 @@ final class CarrierSwitch {
     this.carriers = carriers;
   }
 
-  /** Returns the client's new carrier. Every failure ends the connection, so no failure counts as a refusal. */
+  /**
+   * Returns the client's new carrier. Every failure ends the connection, so no failure counts as a
+   * refusal.
+   */
   Carrier request(Link link, Duration stall) throws TransferException {
     try {
       link.send(Frame.of(Frame.Kind.SWITCH, stall.toMillis()));

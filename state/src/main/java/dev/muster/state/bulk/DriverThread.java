@@ -26,8 +26,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The only thread of a media driver and its client. Aeron's own threads poll, which takes cores
- * from the ranks. This thread sleeps until a datagram arrives or a transfer wakes it, and it wakes the
- * transfers that wait for it. Thread-safe.
+ * from the ranks. This thread sleeps until a datagram arrives or a transfer wakes it, and it wakes
+ * the transfers that wait for it. Thread-safe.
  */
 final class DriverThread implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(DriverThread.class);

@@ -13,8 +13,8 @@ import org.agrona.BitUtil;
 import org.agrona.concurrent.UnsafeBuffer;
 
 /**
- * Finds where to split memory that holds Aeron's frames one after the other. Nothing here depends on the
- * sizes of datagrams: a frame says how long it is. Pure.
+ * Finds where to split memory that holds Aeron's frames one after the other. Nothing here depends
+ * on the sizes of datagrams: a frame says how long it is. Pure.
  */
 final class FrameBoundaries {
   /** The kernel cuts one write into that many datagrams at most. */
@@ -58,11 +58,12 @@ final class FrameBoundaries {
 
   /**
    * How far frames follow each other in one term of one stream, as if they had come in one
-   * datagram. The kernel also joins other frames to them: retransmissions, frames of another stream, and frames without data.
+   * datagram. The kernel also joins other frames to them: retransmissions, frames of another
+   * stream, and frames without data.
    *
    * @param to the end of the received bytes
-   * @return the end of the last of these frames, at most {@code to}; {@code from} if no whole frame is
-   *     there
+   * @return the end of the last of these frames, at most {@code to}; {@code from} if no whole frame
+   *     is there
    */
   static int insertable(UnsafeBuffer frames, int from, int to) {
     int at = next(frames, from, to);

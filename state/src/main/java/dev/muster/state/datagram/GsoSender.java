@@ -12,8 +12,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Sends the driver's buffer, which may have many frames, with one system call; each frame leaves as a
- * datagram of its own. Holds nothing back. Runs on the driver's sending thread.
+ * Sends the driver's buffer, which may have many frames, with one system call; each frame leaves as
+ * a datagram of its own. Holds nothing back. Runs on the driver's sending thread.
  */
 final class GsoSender extends SendChannelEndpoint {
   private static final Logger LOG = LoggerFactory.getLogger(GsoSender.class);
@@ -71,7 +71,10 @@ final class GsoSender extends SendChannelEndpoint {
     }
   }
 
-  /** Counts a refusal by the network interface or by the route to the peer, rather than by the socket. */
+  /**
+   * Counts a refusal by the network interface or by the route to the peer, rather than by the
+   * socket.
+   */
   private void refused(IOException cause) {
     if (++refusals == REFUSALS_MAX) {
       UdpOffloadOptions.cut(sendDatagramChannel, 0);

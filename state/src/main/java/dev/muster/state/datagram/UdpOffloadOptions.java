@@ -12,8 +12,8 @@ import java.nio.channels.DatagramChannel;
 import org.agrona.UnsafeApi;
 
 /**
- * The two options of a UDP socket (udp(7)) that save system calls: one write sends
- * many datagrams, and one read gets many datagrams. The JDK has neither option. Any thread.
+ * The two options of a UDP socket (udp(7)) that save system calls: one write sends many datagrams,
+ * and one read gets many datagrams. The JDK has neither option. Any thread.
  */
 final class UdpOffloadOptions {
   private static final int SOL_UDP = 17;
@@ -61,7 +61,9 @@ final class UdpOffloadOptions {
     return set(socket, UDP_SEGMENT, bytes);
   }
 
-  /** Lets one read get several datagrams of one sender, which are equally long except for the last. */
+  /**
+   * Lets one read get several datagrams of one sender, which are equally long except for the last.
+   */
   static boolean join(DatagramChannel socket) {
     return set(socket, UDP_GRO, 1);
   }

@@ -18,7 +18,9 @@ import java.util.SortedMap;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 
-/** Makes the tensors within a framework's files known to the checkpoint's reader, as whole tensors. */
+/**
+ * Makes the tensors within a framework's files known to the checkpoint's reader, as whole tensors.
+ */
 final class Assembly {
   private final CheckpointReader checkpoint;
   private final SortedMap<String, String> files;

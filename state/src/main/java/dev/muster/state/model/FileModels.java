@@ -13,7 +13,9 @@ final class FileModels {
 
   private FileModels() {}
 
-  /** Returns the models by name; the model that the framework trains is {@link StateDicts#MODEL}. */
+  /**
+   * Returns the models by name; the model that the framework trains is {@link StateDicts#MODEL}.
+   */
   static SortedMap<String, StateDict> of(CheckpointReader checkpoint) throws IOException {
     var files = new Assembly(checkpoint);
     var models = new TreeMap<String, StateDict>();

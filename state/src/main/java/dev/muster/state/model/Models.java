@@ -40,7 +40,10 @@ public final class Models {
     return new Models(checkpoint);
   }
 
-  /** The names of the checkpoint's modules; if it records none, the names of all its dicts of tensors. */
+  /**
+   * The names of the checkpoint's modules; if it records none, the names of all its dicts of
+   * tensors.
+   */
   public List<String> names() {
     var modules = dicts.keySet().stream().filter(name -> dicts.get(name).module).toList();
     return modules.isEmpty() ? List.copyOf(dicts.keySet()) : modules;

@@ -15,8 +15,8 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * The models in the files {@code muster/shards-RANK.pt}, which a wrapped loop, or a
- * framework under FSDP, writes. See Python's {@code muster._frameworks.shards} and {@code shard_names}.
+ * The models in the files {@code muster/shards-RANK.pt}, which a wrapped loop, or a framework under
+ * FSDP, writes. See Python's {@code muster._frameworks.shards} and {@code shard_names}.
  */
 final class RankShards {
   private final Assembly files;
@@ -170,7 +170,10 @@ final class RankShards {
     return files.whole(span);
   }
 
-  /** An earlier release's file describes only the optimizer's shards, which are cut like their parameters. */
+  /**
+   * An earlier release's file describes only the optimizer's shards, which are cut like their
+   * parameters.
+   */
   private StateDict.Entry ofEarlierRelease(String name, List<TorchFile> holders)
       throws IOException {
     var layout = layoutOf(Pickle.at(holders.getFirst().root(), "parameters", name));

@@ -15,7 +15,8 @@ import java.util.TreeMap;
 
 /**
  * Finds the state dicts in a checkpoint. A script's checkpoint describes its structure in a pickle
- * (python/muster/_tensors/skeleton.py); a Java trainer's checkpoint has only the names of its tensors.
+ * (python/muster/_tensors/skeleton.py); a Java trainer's checkpoint has only the names of its
+ * tensors.
  */
 final class StateDicts {
   /** The default model's name, which also stands for a Java trainer's tensors without a prefix. */
@@ -33,7 +34,10 @@ final class StateDicts {
 
   private StateDicts() {}
 
-  /** Returns the dicts by name; a dict that is nested in another object is named by its path, {@code ema/shadow}. */
+  /**
+   * Returns the dicts by name; a dict that is nested in another object is named by its path, {@code
+   * ema/shadow}.
+   */
   static SortedMap<String, StateDict> of(CheckpointReader checkpoint) throws IOException {
     var dicts = new StateDicts();
     var tensors = checkpoint.tensors();

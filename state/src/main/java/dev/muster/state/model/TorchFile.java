@@ -18,8 +18,9 @@ import java.util.TreeSet;
 import java.util.stream.IntStream;
 
 /**
- * A file of {@code torch.save} within a checkpoint: its pickle, and where each tensor's bytes are stored.
- * The JDK reads a zip archive only from a file of its own, and does not tell an entry's offset.
+ * A file of {@code torch.save} within a checkpoint: its pickle, and where each tensor's bytes are
+ * stored. The JDK reads a zip archive only from a file of its own, and does not tell an entry's
+ * offset.
  */
 final class TorchFile {
   private static final int END = 0x06054b50;
@@ -135,7 +136,10 @@ final class TorchFile {
     return Optional.ofNullable(entries.get(name)).orElseThrow(this::malformed);
   }
 
-  /** The header is checked against the directory, since a checksum would cost a block for each entry. */
+  /**
+   * The header is checked against the directory, since a checksum would cost a block for each
+   * entry.
+   */
   private long dataOffset(Entry entry) throws IOException {
     var header = read(entry.headerOffset, HEADER_BYTES, false);
     long offset = entry.headerOffset + HEADER_BYTES + header.getChar(26) + header.getChar(28);

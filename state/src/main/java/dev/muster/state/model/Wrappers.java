@@ -7,7 +7,10 @@ import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** Removes the path elements that PyTorch's wrapper modules have added to the keys of one state dict. */
+/**
+ * Removes the path elements that PyTorch's wrapper modules have added to the keys of one state
+ * dict.
+ */
 final class Wrappers {
   /** Attributes of torch.compile, FSDP and activation checkpointing; they mean nothing else. */
   private static final Set<String> PRIVATE =

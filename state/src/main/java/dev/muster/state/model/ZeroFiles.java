@@ -50,7 +50,8 @@ final class ZeroFiles {
   }
 
   /**
-   * Each rank has an equal range of each parameter, padded at the end. Trained parameters are in fp32.
+   * Each rank has an equal range of each parameter, padded at the end. Trained parameters are in
+   * fp32.
    */
   private static void fillFromPartitions(StateDict dict, Assembly files, List<TorchFile> ranks)
       throws IOException {

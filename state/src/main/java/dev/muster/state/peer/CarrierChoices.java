@@ -10,7 +10,10 @@ import java.util.concurrent.TimeUnit;
  * that again. It reads no clock. Thread-safe.
  */
 final class CarrierChoices {
-  /** The cause of a fallback may pass, such as a busy host, so Aeron is tried again at doubling intervals. */
+  /**
+   * The cause of a fallback may pass, such as a busy host, so Aeron is tried again at doubling
+   * intervals.
+   */
   static final long RETRY_NS_MIN = TimeUnit.SECONDS.toNanos(10);
 
   static final long RETRY_NS_MAX = TimeUnit.MINUTES.toNanos(10);

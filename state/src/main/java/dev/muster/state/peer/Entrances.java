@@ -26,8 +26,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The further addresses at which a store listens. The store opens an address only when a peer of the run, which
- * has proved itself at the first address, has an interface in the same subnet. Thread-safe.
+ * The further addresses at which a store listens. The store opens an address only when a peer of
+ * the run, which has proved itself at the first address, has an interface in the same subnet.
+ * Thread-safe.
  */
 final class Entrances implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(Entrances.class);

@@ -17,8 +17,8 @@ import java.util.Locale;
 import java.util.stream.IntStream;
 
 /**
- * Numbers that a node fetches from another node and adds to its own, to test the speed and the correctness of the network between them. Each
- * sum is known in advance.
+ * Numbers that a node fetches from another node and adds to its own, to test the speed and the
+ * correctness of the network between them. Each sum is known in advance.
  */
 final class HealthCheckPayload {
   /** The payload takes 67 ms at 1 Gbit/s. */

@@ -23,7 +23,10 @@ final class NetworkChoices {
   private static final Logger LOG = LoggerFactory.getLogger(NetworkChoices.class);
   private static final Duration RETRY = Duration.ofMinutes(10);
 
-  /** Another network must win by this factor, because short measurements on a training host are noisy. */
+  /**
+   * Another network must win by this factor, because short measurements on a training host are
+   * noisy.
+   */
   private static final double FASTER_FACTOR_MIN = 1.5;
 
   private static final int MEASUREMENTS = 2; // the first may run code that is not compiled yet

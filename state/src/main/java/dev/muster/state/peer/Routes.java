@@ -15,9 +15,10 @@ import org.slf4j.LoggerFactory;
 /**
  * Runs each transfer over Aeron or TCP, as {@code muster.transport} asks. Thread-safe.
  *
- * <p>Under {@code auto}, the first transfer with a peer starts a probe on another thread. The transfer waits
- * briefly for the result and otherwise takes TCP, so a firewall that drops UDP costs a recovery no
- * timeout. Both carriers are measured later, after a large copy, when nothing waits for the result.
+ * <p>Under {@code auto}, the first transfer with a peer starts a probe on another thread. The
+ * transfer waits briefly for the result and otherwise takes TCP, so a firewall that drops UDP costs
+ * a recovery no timeout. Both carriers are measured later, after a large copy, when nothing waits
+ * for the result.
  */
 final class Routes implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(Routes.class);
@@ -113,7 +114,10 @@ final class Routes implements AutoCloseable {
     choices.forget(peer);
   }
 
-  /** Falls back to TCP only if the carrier has failed. Any other failure would recur over TCP, or the retry would undo its cause, such as the dropping of a copy. */
+  /**
+   * Falls back to TCP only if the carrier has failed. Any other failure would recur over TCP, or
+   * the retry would undo its cause, such as the dropping of a copy.
+   */
   private <T> T withFallback(InetSocketAddress peer, Calls.Transfer<T> transfer)
       throws TransferException {
     try {

@@ -7,14 +7,17 @@ import java.util.Collection;
 import java.util.List;
 
 /**
- * A tensor {@code [a, b, …]} has the same bytes as a tensor {@code [a × b, …]}. Trainers that cut such a
- * tensor along {@code b} name it by the first shape, other trainers by the second shape, and each kind can read the
- * other kind's saved state. Pure.
+ * A tensor {@code [a, b, …]} has the same bytes as a tensor {@code [a × b, …]}. Trainers that cut
+ * such a tensor along {@code b} name it by the first shape, other trainers by the second shape, and
+ * each kind can read the other kind's saved state. Pure.
  */
 final class MergedLeadingAxes {
   private MergedLeadingAxes() {}
 
-  /** Returns the target in the shape of the pieces, in as many parts as that takes; unchanged if the shapes are not related in this way. */
+  /**
+   * Returns the target in the shape of the pieces, in as many parts as that takes; unchanged if the
+   * shapes are not related in this way.
+   */
   static List<Target> of(Target target, Collection<Piece> pieces) {
     long[] wanted = sides(target.wanted().shape());
     var shapes = pieces.stream().map(Piece::shape).distinct().toList();

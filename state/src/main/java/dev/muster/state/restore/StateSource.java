@@ -7,7 +7,9 @@ import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 
-/** A whole state of one step, in pieces. Any thread, so that the ranks of a node can share a source. */
+/**
+ * A whole state of one step, in pieces. Any thread, so that the ranks of a node can share a source.
+ */
 public interface StateSource extends Closeable {
   /**
    * A request to copy the overlap of a piece and a box.

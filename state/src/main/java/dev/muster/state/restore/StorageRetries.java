@@ -10,8 +10,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Repeats a read from storage that may be away for a moment. If several checkpoints are damaged, only
- * the read of the first waits between attempts. Any thread.
+ * Repeats a read from storage that may be away for a moment. If several checkpoints are damaged,
+ * only the read of the first waits between attempts. Any thread.
  */
 public final class StorageRetries {
   private static final Logger LOG = LoggerFactory.getLogger(StorageRetries.class);

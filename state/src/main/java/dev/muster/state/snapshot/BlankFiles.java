@@ -12,9 +12,9 @@ import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BooleanSupplier;
 
 /**
- * Snapshot files in shared memory whose pages are allocated before copies from other hosts arrive in
- * them. Fresh pages cost more than the transfer itself. A blank file has the name of an unfinished
- * snapshot, so no reader finds it. Thread-safe.
+ * Snapshot files in shared memory whose pages are allocated before copies from other hosts arrive
+ * in them. Fresh pages cost more than the transfer itself. A blank file has the name of an
+ * unfinished snapshot, so no reader finds it. Thread-safe.
  */
 public final class BlankFiles {
   private static final String PREFIX = "blank-";
@@ -75,7 +75,10 @@ public final class BlankFiles {
     return false;
   }
 
-  /** Moves a blank file for snapshots of about this size to the path, and returns whether there was such a file. */
+  /**
+   * Moves a blank file for snapshots of about this size to the path, and returns whether there was
+   * such a file.
+   */
   boolean moveTo(Path path, long bytes) {
     return locked(() -> {
       var fitting = files.stream().filter(file -> fits(file, bytes)).findFirst();

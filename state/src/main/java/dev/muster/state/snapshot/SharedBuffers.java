@@ -50,7 +50,10 @@ public final class SharedBuffers {
     return expect(header.bytes());
   }
 
-  /** Returns the size of a buffer for a snapshot of this size, so that the buffer can be allocated in advance. */
+  /**
+   * Returns the size of a buffer for a snapshot of this size, so that the buffer can be allocated
+   * in advance.
+   */
   public long expect(long snapshotBytes) {
     bytes = snapshotBytes;
     file = rotation.existing(bytes).orElse(null);

@@ -14,9 +14,9 @@ import java.util.Collections;
  * Loads the modules for object stores and for Kubernetes that come with the command, from the
  * folder {@code muster-storage} beside this module's jar.
  *
- * <p>These modules are not on the class path, so that a run which saves to a folder opens none of their
- * jars. Their libraries take precedence over those of the class path, where a trainer may have
- * another version of the same SDK.
+ * <p>These modules are not on the class path, so that a run which saves to a folder opens none of
+ * their jars. Their libraries take precedence over those of the class path, where a trainer may
+ * have another version of the same SDK.
  */
 final class BundledModules extends URLClassLoader {
   private static final String FOLDER = "muster-storage";

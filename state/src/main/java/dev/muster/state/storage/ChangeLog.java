@@ -11,8 +11,8 @@ import java.util.HexFormat;
 import java.util.List;
 
 /**
- * The user's changes to a run, as one small file for each change. The files are
- * encrypted, since a script's arguments may be secrets. Any thread, and any number of processes.
+ * The user's changes to a run, as one small file for each change. The files are encrypted, since a
+ * script's arguments may be secrets. Any thread, and any number of processes.
  *
  * @param ofRun the secret that all agents of the run have
  */

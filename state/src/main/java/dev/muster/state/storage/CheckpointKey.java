@@ -13,7 +13,8 @@ import java.util.Optional;
 import javax.crypto.Mac;
 
 /**
- * Signs the shards of a run's checkpoints, so that no rank unpickles bytes that the run has not written.
+ * Signs the shards of a run's checkpoints, so that no rank unpickles bytes that the run has not
+ * written.
  *
  * <p>A signature is an HMAC-SHA256 of the run's name, the step, the generation, the place and type
  * of each tensor, and the {@link BlockDigests}. The process that writes a shard signs it, because

@@ -4,9 +4,9 @@ import java.lang.foreign.MemorySegment;
 import java.util.zip.CRC32C;
 
 /**
- * CRC32C of blocks, and of a whole file from the checksums of its blocks, which can therefore be read in any order. The
- * arithmetic is that of zlib's {@code crc32_combine}: polynomials modulo the generator, with the
- * lowest power in the highest bit. Pure.
+ * CRC32C of blocks, and of a whole file from the checksums of its blocks, which can therefore be
+ * read in any order. The arithmetic is that of zlib's {@code crc32_combine}: polynomials modulo the
+ * generator, with the lowest power in the highest bit. Pure.
  */
 final class Crc32c {
   private static final int GENERATOR = 0x82f63b78;

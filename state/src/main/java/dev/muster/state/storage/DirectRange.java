@@ -18,7 +18,8 @@ final class DirectRange implements StoredFile.Range {
   /**
    * Reads nothing yet.
    *
-   * @param cached the same file, which reads the bytes that direct I/O does not, or reports the error
+   * @param cached the same file, which reads the bytes that direct I/O does not, or reports the
+   *     error
    */
   DirectRange(PosixFile cached, DirectChannel direct, long offset, long bytes) {
     this.cached = cached;

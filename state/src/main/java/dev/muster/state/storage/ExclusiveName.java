@@ -18,7 +18,9 @@ interface ExclusiveName {
   /** The file in a name that is a {@link #folder}. */
   String CONTENT = "content";
 
-  /** Returns whether the name was free. Takes over the temporary file, which is in the same folder. */
+  /**
+   * Returns whether the name was free. Takes over the temporary file, which is in the same folder.
+   */
   boolean give(Path temporary, Path name) throws IOException;
 
   /** Atomic on NFS too. */

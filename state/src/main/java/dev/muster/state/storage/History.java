@@ -1,9 +1,9 @@
 package dev.muster.state.storage;
 
 /**
- * The lineage of one group's states: the group's own states, and the earlier states up to the step from
- * which it resumed. States that earlier groups saved after that step belong to another history, whether
- * they were rolled back or have failed to load. Pure.
+ * The lineage of one group's states: the group's own states, and the earlier states up to the step
+ * from which it resumed. States that earlier groups saved after that step belong to another
+ * history, whether they were rolled back or have failed to load. Pure.
  *
  * @param startStep the step after which the group began to train
  */

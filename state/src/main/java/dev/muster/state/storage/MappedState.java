@@ -12,10 +12,10 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * One rank's part of a state, as a safetensors file in memory that two processes share: the
- * rank fills it, its agent reads it, and neither needs more than a JSON parser. For a tensor that is
- * spread over ranks, the file has a part, and the {@link WholeShape} under its name in the metadata.
- * Any thread.
+ * One rank's part of a state, as a safetensors file in memory that two processes share: the rank
+ * fills it, its agent reads it, and neither needs more than a JSON parser. For a tensor that is
+ * spread over ranks, the file has a part, and the {@link WholeShape} under its name in the
+ * metadata. Any thread.
  */
 public final class MappedState {
   private MappedState() {}
@@ -23,7 +23,8 @@ public final class MappedState {
   /**
    * Returns the tensors that another process has written; valid as long as the arena.
    *
-   * @throws DamagedCheckpointException the file is no whole safetensors file, or describes a part wrongly
+   * @throws DamagedCheckpointException the file is no whole safetensors file, or describes a part
+   *     wrongly
    */
   public static List<NamedTensor> read(Path file, Arena arena) throws IOException {
     try (var channel = FileChannel.open(file, StandardOpenOption.READ)) {

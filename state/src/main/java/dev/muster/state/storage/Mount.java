@@ -11,9 +11,9 @@ import java.nio.file.Path;
 import java.util.Optional;
 
 /**
- * Reads the files that other hosts have written, through the caches of a file system's client. NFS and
- * gcsfuse remember for up to a minute which file a name stands for, or that it stands for none. Any
- * thread.
+ * Reads the files that other hosts have written, through the caches of a file system's client. NFS
+ * and gcsfuse remember for up to a minute which file a name stands for, or that it stands for none.
+ * Any thread.
  */
 final class Mount {
   private static final int ATTEMPTS = 3;

@@ -7,8 +7,8 @@ import java.nio.channels.WritableByteChannel;
 import java.util.List;
 
 /**
- * A file being written, either front to back by one thread or in ranges; no reader sees it before it
- * is finished.
+ * A file being written, either front to back by one thread or in ranges; no reader sees it before
+ * it is finished.
  */
 public interface PendingFile extends WritableByteChannel {
   /**

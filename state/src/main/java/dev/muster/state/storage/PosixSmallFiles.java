@@ -81,7 +81,10 @@ final class PosixSmallFiles implements SmallFiles {
     naming = other;
   }
 
-  /** Gives one name twice, in a folder that exists already. Empty if only the first attempt succeeds. */
+  /**
+   * Gives one name twice, in a folder that exists already. Empty if only the first attempt
+   * succeeds.
+   */
   private Optional<String> objection(ExclusiveName way) throws IOException {
     var probe = Mount.existing(root).resolve(".probe-" + UUID.randomUUID());
     try {

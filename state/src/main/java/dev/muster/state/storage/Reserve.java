@@ -28,7 +28,8 @@ public record Reserve(long bytes, boolean skips, Retention retention) {
    * @param history the steps of one {@link History}, sorted
    * @param newestValid {@link Retention#NONE_VALID}: none
    * @param step the step that is being written, or {@link #NO_STEP}
-   * @param freeBytes the bytes that would be left after that write; negative if the write does not fit
+   * @param freeBytes the bytes that would be left after that write; negative if the write does not
+   *     fit
    */
   public Decision decide(List<Catalog.Entry> history, long newestValid, long step, long freeBytes) {
     // A later unfinished step may be one that another node is writing.

@@ -22,14 +22,19 @@ import java.util.Optional;
  * is verified at the end. One use.
  */
 final class ShardRead implements Closeable {
-  /** A gap of up to this size between two needed blocks is read rather than skipped by another request. */
+  /**
+   * A gap of up to this size between two needed blocks is read rather than skipped by another
+   * request.
+   */
   private static final long GAP_BYTES_MAX = 64 << 10;
 
   /** The blocks that are read. */
   enum Scope {
     /** The blocks that a target needs. */
     WANTED,
-    /** The blocks that have {@link BlockDigests}, which are computed even if the manifest has none. */
+    /**
+     * The blocks that have {@link BlockDigests}, which are computed even if the manifest has none.
+     */
     DIGESTED,
     ALL
   }

@@ -98,7 +98,10 @@ final class ShardWrite {
             .asSlice(block.offsetInTensor(), block.bytes());
   }
 
-  /** Keeps the snapshot's memory while this write waits for other shards, but not while the storage hangs. */
+  /**
+   * Keeps the snapshot's memory while this write waits for other shards, but not while the storage
+   * hangs.
+   */
   private void renewIfMoving() {
     long moved = MovedBytes.total();
     if (moved != seenBytes) {

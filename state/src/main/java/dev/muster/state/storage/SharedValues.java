@@ -5,7 +5,8 @@ import java.util.concurrent.ConcurrentHashMap;
 
 /**
  * Keeps each name, shape and box of one manifest in memory once. All shards repeat the names and
- * shapes, and all layers repeat the boxes, so an entry then takes a tenth of the memory. Any thread.
+ * shapes, and all layers repeat the boxes, so an entry then takes a tenth of the memory. Any
+ * thread.
  */
 final class SharedValues {
   private final Map<Object, Object> values = new ConcurrentHashMap<>();

@@ -31,13 +31,14 @@ public interface SmallFiles {
    * Checks that the storage refuses to create a file twice, and leaves nothing behind. The first
    * {@link #create} does this too. An implementation whose storage always refuses needs no check.
    *
-   * @throws IOException the storage does not refuse, and the message names an alternative; or the storage is unusable
+   * @throws IOException the storage does not refuse, and the message names an alternative; or the
+   *     storage is unusable
    */
   default void requireFencing() throws IOException {}
 
   /**
-   * Writes a file unless it exists. If several processes try at once, one succeeds. Such a
-   * file may be deleted, but not replaced.
+   * Writes a file unless it exists. If several processes try at once, one succeeds. Such a file may
+   * be deleted, but not replaced.
    *
    * @return whether this call wrote it
    * @throws IOException indefinite: the file may have been written

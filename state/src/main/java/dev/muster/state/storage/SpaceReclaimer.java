@@ -8,16 +8,19 @@ import java.util.Set;
 import java.util.stream.Stream;
 
 /**
- * Makes room for a checkpoint on a full storage. It deletes unfinished checkpoints, then
- * the checkpoints that the {@link Retention} can spare, one at a time. One writer, one use.
+ * Makes room for a checkpoint on a full storage. It deletes unfinished checkpoints, then the
+ * checkpoints that the {@link Retention} can spare, one at a time. One writer, one use.
  *
- * <p>A disk is not filled to its last byte: the run's journal may be stored there, and no
- * master runs without its journal.
+ * <p>A disk is not filled to its last byte: the run's journal may be stored there, and no master
+ * runs without its journal.
  */
 public final class SpaceReclaimer {
   private static final long SPARED_BYTES = 8L << 20;
 
-  /** The words in the error messages for no space, no inode (both ENOSPC) and a used-up quota (EDQUOT). */
+  /**
+   * The words in the error messages for no space, no inode (both ENOSPC) and a used-up quota
+   * (EDQUOT).
+   */
   private static final List<String> FULL = List.of("no space left", "quota");
 
   /** A write, which is called again once there is more room. */

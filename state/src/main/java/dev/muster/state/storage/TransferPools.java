@@ -4,7 +4,10 @@ import dev.muster.state.transfer.TransferPool;
 import java.lang.foreign.MemorySegment;
 import java.util.stream.Stream;
 
-/** The pools of this process for its own devices. An object store has a separate pool for its connections. */
+/**
+ * The pools of this process for its own devices. An object store has a separate pool for its
+ * connections.
+ */
 public final class TransferPools {
   /** One thread moves this much in a fraction of a second. */
   private static final long LARGE_BYTES = 256L << 20;

@@ -1,8 +1,8 @@
 package dev.muster.state.storage;
 
 /**
- * The place of a part within its whole tensor, as text for the metadata of a file: {@code 1000,512@500,0} is
- * a part of 1,000 x 512 elements that begins at row 500.
+ * The place of a part within its whole tensor, as text for the metadata of a file: {@code
+ * 1000,512@500,0} is a part of 1,000 x 512 elements that begins at row 500.
  *
  * @param shape of the whole tensor
  * @param offset of the part's first element, per dimension
@@ -16,7 +16,8 @@ record WholeShape(long[] shape, long[] offset) {
   }
 
   /**
-   * Parses the text without a regular expression, since a rank waits while its agent parses one text for each tensor.
+   * Parses the text without a regular expression, since a rank waits while its agent parses one
+   * text for each tensor.
    *
    * @param part as the file has it
    * @throws DamagedCheckpointException the text is malformed, or the part is outside the tensor

@@ -8,8 +8,8 @@ import org.apache.pekko.actor.typed.ActorSystem;
 import org.slf4j.LoggerFactory;
 
 /**
- * The actor system on which the transfers of this process run. It is not the agent's actor system, which
- * leaves out streams in order to start quickly, and which a worker does not have.
+ * The actor system on which the transfers of this process run. It is not the agent's actor system,
+ * which leaves out streams in order to start quickly, and which a worker does not have.
  */
 final class StreamRuntime {
   private static volatile CompletableFuture<ActorSystem<Void>> system; // null before it is needed

@@ -70,8 +70,8 @@ public final class TransferPool {
   }
 
   /**
-   * Runs all transfers, or as many as began before the first failure. No transfer is running any more when
-   * this method returns or throws, so the caller may then free their memory.
+   * Runs all transfers, or as many as began before the first failure. No transfer is running any
+   * more when this method returns or throws, so the caller may then free their memory.
    *
    * @param bytes the total size of all transfers
    * @param meanwhile called often on the caller's thread; ends the transfers if it throws

@@ -20,7 +20,8 @@ import org.apache.pekko.stream.javadsl.Source;
 
 /**
  * One list of transfers as a stream: a block is taken only when an earlier block has arrived, a
- * transient failure is retried with growing pauses, and the first other failure ends all transfers. One use.
+ * transient failure is retried with growing pauses, and the first other failure ends all transfers.
+ * One use.
  */
 final class TransferStream {
   /** The pauses add up to about 8 s, which leaves a stop of 25 s time to try another holder. */

@@ -14,8 +14,8 @@ import org.agrona.concurrent.UnsafeBuffer;
 import org.agrona.concurrent.status.AtomicCounter;
 
 /**
- * A network that loses, doubles and swaps datagrams before the kernel joins them; each happens to one
- * datagram in a hundred.
+ * A network that loses, doubles and swaps datagrams before the kernel joins them; each happens to
+ * one datagram in a hundred.
  */
 public final class Unruly {
   public final AtomicLong lost = new AtomicLong();

@@ -72,7 +72,10 @@ class RoutesTest {
     closing.add(routes);
   }
 
-  /** Aeron is measured first in each pair of measurements, and is reported to take twice as long as TCP. */
+  /**
+   * Aeron is measured first in each pair of measurements, and is reported to take twice as long as
+   * TCP.
+   */
   private long measured(BulkConnection connection) throws TransferException {
     assertThat(HealthCheckPayload.fetchNs(connection)).isPositive();
     return HealthCheckPayload.BYTES * (measurements.incrementAndGet() % 2 == 1 ? 2L : 1L);

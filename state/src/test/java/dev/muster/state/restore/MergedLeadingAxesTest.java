@@ -13,7 +13,10 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Some trainers store a matrix as three planes and shard each plane; other trainers store one matrix. */
+/**
+ * Some trainers store a matrix as three planes and shard each plane; other trainers store one
+ * matrix.
+ */
 class MergedLeadingAxesTest {
   private static final Tensor TOGETHER = new Tensor("qkv", DType.FLOAT32, List.of(18L, 5L));
   private static final Tensor APART = new Tensor("qkv", DType.FLOAT32, List.of(3L, 6L, 5L));

@@ -13,8 +13,8 @@ import software.amazon.awssdk.http.SdkHttpRequest;
 /**
  * Turns the S3 client's requests into those of Google's XML API, which has the same paths and
  * bodies. Google ignores {@code If-None-Match} on writes, and refuses its own precondition in a
- * request that has any {@code x-amz-} header. So no such header is sent, and an OAuth token takes the place
- * of Amazon's signature.
+ * request that has any {@code x-amz-} header. So no such header is sent, and an OAuth token takes
+ * the place of Amazon's signature.
  */
 record GcsHttpClient(SdkHttpClient http, GoogleAccess credentials) implements SdkHttpClient {
   static final String PRECONDITION = "x-goog-if-generation-match";

@@ -69,7 +69,8 @@ final class S3SmallFiles implements SmallFiles {
   }
 
   /**
-   * Each process probes with an object key of its own, because R2 and Google take one write per second and key.
+   * Each process probes with an object key of its own, because R2 and Google take one write per
+   * second and key.
    */
   @Override
   public void requireFencing() throws IOException {

@@ -30,7 +30,9 @@ import software.amazon.awssdk.services.s3.model.ListMultipartUploadsResponse;
 import software.amazon.awssdk.services.s3.model.UploadPartRequest;
 import software.amazon.awssdk.services.s3.model.UploadPartResponse;
 
-/** The quirks of other vendors' stores, simulated in front of a store that behaves like Amazon's. */
+/**
+ * The quirks of other vendors' stores, simulated in front of a store that behaves like Amazon's.
+ */
 @Tag("slow")
 class OtherStoresTest {
   private static final String SHARD = "shard-0.g1.safetensors";
@@ -53,7 +55,9 @@ class OtherStoresTest {
     return new S3Storage(place, client);
   }
 
-  /** Returns the call's request of this type, or null. The SDK's other overloads end in such a call. */
+  /**
+   * Returns the call's request of this type, or null. The SDK's other overloads end in such a call.
+   */
   private static <T> T asked(Class<T> type, Object[] arguments) {
     boolean is = arguments != null && type.isInstance(arguments[0]);
     return is ? type.cast(arguments[0]) : null;

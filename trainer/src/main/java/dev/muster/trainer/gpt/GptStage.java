@@ -28,9 +28,9 @@ import org.bytedeco.javacpp.PointerScope;
 import org.bytedeco.pytorch.Tensor;
 
 /**
- * The part of a byte-level GPT that one rank holds. The rank computes each matmul together with
- * the other ranks of its stage, and the pass through all layers together with the neighbouring
- * stages. One thread.
+ * The part of a byte-level GPT that one rank holds. The rank computes each matmul together with the
+ * other ranks of its stage, and the pass through all layers together with the neighbouring stages.
+ * One thread.
  */
 public final class GptStage implements AutoCloseable {
   /** Stands for all of a device's memory. */
@@ -64,8 +64,8 @@ public final class GptStage implements AutoCloseable {
   /**
    * Creates a stage on the configured device.
    *
-   * @param deviceBytes the bytes that parameters and gradients may take, see {@link #room}; {@link #ALL}: no
-   *     limit. On a CPU they are copied within the host's memory, as to a device
+   * @param deviceBytes the bytes that parameters and gradients may take, see {@link #room}; {@link
+   *     #ALL}: no limit. On a CPU they are copied within the host's memory, as to a device
    */
   public GptStage(
       GptConfig config,
@@ -115,7 +115,9 @@ public final class GptStage implements AutoCloseable {
     return ComputeDevice.of(config.device());
   }
 
-  /** Returns the device memory for the parameters and gradients of a rank with these coordinates. */
+  /**
+   * Returns the device memory for the parameters and gradients of a rank with these coordinates.
+   */
   public static DeviceMemoryNeed room(GptConfig config, RankCoordinates coordinates) {
     return DeviceOperands.room(part(config, coordinates).layout().slots());
   }
@@ -132,9 +134,11 @@ public final class GptStage implements AutoCloseable {
   }
 
   /**
-   * Runs the forward and backward passes, together with all ranks of the replica, which pass the same samples.
+   * Runs the forward and backward passes, together with all ranks of the replica, which pass the
+   * same samples.
    *
-   * @param most the most samples that any replica has: all replicas make as many passes, if need be without samples
+   * @param most the most samples that any replica has: all replicas make as many passes, if need be
+   *     without samples
    * @param scale factor of each sequence's mean loss
    * @return on the last stage the sum over the samples of scale × mean nats per token, otherwise 0
    */
@@ -219,7 +223,8 @@ public final class GptStage implements AutoCloseable {
   }
 
   /**
-   * Runs only the forward pass, together with all ranks of the replica, which pass the same samples.
+   * Runs only the forward pass, together with all ranks of the replica, which pass the same
+   * samples.
    *
    * @param passes the number of passes that all replicas make
    * @return on the last stage the nats of all tokens that this rank computes, otherwise 0

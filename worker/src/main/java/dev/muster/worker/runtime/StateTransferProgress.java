@@ -5,10 +5,10 @@ import dev.muster.state.storage.MovedBytes;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Tracks the step thread's saves and restores of a state. Such a transfer
- * takes long if the state is large or the storage slow, and is no hang, so a second thread
- * shows progress meanwhile. As in Python (watch.py), a transfer that moves no further byte is given as long
- * as PyTorch would wait for it.
+ * Tracks the step thread's saves and restores of a state. Such a transfer takes long if the state
+ * is large or the storage slow, and is no hang, so a second thread shows progress meanwhile. As in
+ * Python (watch.py), a transfer that moves no further byte is given as long as PyTorch would wait
+ * for it.
  */
 final class StateTransferProgress {
   private static final long STALL_NS_MAX = TimeUnit.MINUTES.toNanos(30);
@@ -37,8 +37,8 @@ final class StateTransferProgress {
   }
 
   /**
-   * Called by the second thread. When both threads count a sign of progress at once, one may be lost: readers look
-   * for any change, and more signs follow.
+   * Called by the second thread. When both threads count a sign of progress at once, one may be
+   * lost: readers look for any change, and more signs follow.
    */
   void look(ControlPage page, long nowNs) {
     var move = current;

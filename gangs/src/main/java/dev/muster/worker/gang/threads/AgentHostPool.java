@@ -58,7 +58,8 @@ final class AgentHostPool implements HostPool {
       Consumer<HostRoster.Event> roster,
       Runnable closeController)
       throws IOException {
-    this.transfers = new ValueTransfers(transport, new InetSocketAddress(ownAddress, 0), folder.path());
+    this.transfers =
+        new ValueTransfers(transport, new InetSocketAddress(ownAddress, 0), folder.path());
     this.address = ownAddress.getHostAddress() + ":" + transfers.port();
     this.links = links;
     this.roster = roster;
@@ -163,7 +164,8 @@ final class AgentHostPool implements HostPool {
   public void begin(ProgramId id, Program program, StageWork work) {
     var programFolder = folder.path().resolve(Long.toString(numbers.incrementAndGet()));
     programs.put(
-        id, new SpreadProgram(id, program, RemoteProgram.of(id, program, work, values, programFolder)));
+        id,
+        new SpreadProgram(id, program, RemoteProgram.of(id, program, work, values, programFolder)));
   }
 
   /** The hosts keep the program's values until the last ones have arrived here. */

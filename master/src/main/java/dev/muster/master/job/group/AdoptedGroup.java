@@ -76,6 +76,8 @@ public record AdoptedGroup(
   /** Returns whether a node was last in this group or an earlier one, if it was in any. */
   public boolean follows(ToMaster.Register node) {
     var lastForm = history(node).form();
-    return lastForm == null || lastForm.equals(form) || lastForm.group().generation().isBefore(group.generation());
+    return lastForm == null
+        || lastForm.equals(form)
+        || lastForm.group().generation().isBefore(group.generation());
   }
 }

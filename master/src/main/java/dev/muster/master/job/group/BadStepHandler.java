@@ -62,8 +62,11 @@ public final class BadStepHandler {
       return Optional.empty();
     }
     var fields =
-        Map.<String, Object>of("step", report.step(), "since", report.steps() == 0 ? 0 : report.since());
-    losses.told(report).ifPresent(text -> fx.note(new Observation("loss.not-finite", text, fields)));
+        Map.<String, Object>of(
+            "step", report.step(), "since", report.steps() == 0 ? 0 : report.since());
+    losses
+        .told(report)
+        .ifPresent(text -> fx.note(new Observation("loss.not-finite", text, fields)));
     if (job.hasStandIns()) {
       return stopOrGoOn(losses.decide(job.config().lossRule(), _ -> OptionalLong.empty()), fx);
     }
@@ -106,7 +109,8 @@ public final class BadStepHandler {
               losses.spiked(anomaly, checks.lossSpike(), false, _ -> OptionalLong.empty()), fx)
           : Optional.empty();
     }
-    if (anomaly.kind().equals(Anomaly.UPDATE_SKIPPED) || anomaly.evidence().containsKey("inPlace")) {
+    if (anomaly.kind().equals(Anomaly.UPDATE_SKIPPED)
+        || anomaly.evidence().containsKey("inPlace")) {
       recordOnce(anomaly, "all ranks skip the update of this step", fx);
       return Optional.empty();
     }

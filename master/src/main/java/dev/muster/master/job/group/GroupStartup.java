@@ -184,8 +184,7 @@ public final class GroupStartup {
    */
   boolean reached(ToMaster.Reached event, Effects<JobEvent> fx) {
     var nodes = roll(event.milestone());
-    final boolean before =
-        nodes.complete(); // an agent that reconnects repeats its milestones
+    final boolean before = nodes.complete(); // an agent that reconnects repeats its milestones
     nodes.add(event.node());
     if (event.milestone() != Milestone.JOINED) {
       steps.someRestored();

@@ -29,8 +29,7 @@ final class MissingWorkerLauncher {
   private final WorkersPerNode shares;
   private final MeshSeating seating;
   private final Restarts restarts;
-  private int
-      firstWorldSize; // the world size when the first worker started; 0: unknown
+  private int firstWorldSize; // the world size when the first worker started; 0: unknown
 
   MissingWorkerLauncher(
       JobView job,
@@ -115,7 +114,8 @@ final class MissingWorkerLauncher {
             job.phase() == Phase.TRAINING,
             job.firstGroup() || resumesWithoutWorkers());
     var staffing = job.config().staffing();
-    return Staffing.launches(view, new Staffing.Policy(staffing.workers(), spares(), staffing.replace()));
+    return Staffing.launches(
+        view, new Staffing.Policy(staffing.workers(), spares(), staffing.replace()));
   }
 
   /**

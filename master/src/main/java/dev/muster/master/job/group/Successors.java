@@ -44,7 +44,8 @@ public final class Successors {
     }
     gathering.launchTensorGroups(fx);
     int leaving = fleet.workers(w -> w.member() && fleet.node(w.id.node()).leaves()).size();
-    int missing = job.spec().replace() ? job.group().worldSize() - possibleRanks(Worker::eligible) : 0;
+    int missing =
+        job.spec().replace() ? job.group().worldSize() - possibleRanks(Worker::eligible) : 0;
     for (int left = Math.min(missing, leaving - launched); left > 0; left--) {
       var node = fleet.roomiest(shares.mostRanks());
       if (node.isEmpty()) {

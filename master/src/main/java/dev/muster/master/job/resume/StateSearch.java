@@ -104,7 +104,8 @@ public final class StateSearch {
       learn();
       countFailures(fx);
     }
-    var chosen = answered.isEmpty() ? choice.next(this::isEnough) : stateOf(answered.get().previous());
+    var chosen =
+        answered.isEmpty() ? choice.next(this::isEnough) : stateOf(answered.get().previous());
     choice.loads(chosen.orElse(null));
     fetches.clear();
     chosen.map(this::fetchesOf).ifPresent(fetches::putAll);

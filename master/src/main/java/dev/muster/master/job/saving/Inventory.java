@@ -147,7 +147,8 @@ public final class Inventory {
       fx.note(
           "checkpoint.listed",
           "node %s found checkpoints on storage that are not in the journal: checkpoints=%d%s"
-              .formatted(message.node(), addedCount, problem.isEmpty() ? "" : "; problem: " + problem));
+              .formatted(
+                  message.node(), addedCount, problem.isEmpty() ? "" : "; problem: " + problem));
     }
   }
 
