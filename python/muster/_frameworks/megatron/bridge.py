@@ -16,7 +16,7 @@ from .core import CoreTraining, Function, step_in
 SECTIONS = ("checkpoint", "train", "dataset", "optimizer", "ddp", "dist", "model")
 RENAMED = {"num_experts": "num_moe_experts"}  # from Megatron-LM's names
 # With these settings, some state is not in the sharded state dicts, or needs a load of its own.
-UNSUPPORTED = (
+SETTINGS = (
     *("peft", "dpo", "inprocess_restart.enabled", "validation.skip_train", "ddp.use_megatron_fsdp", "dist.use_torch_fsdp2"),
     *("dist.use_decentralized_pg", "ddp.fp8_param_gather", "ddp.fp4_param_gather", "optimizer.optimizer_cpu_offload"),
     *("checkpoint.custom_manager_class", "checkpoint.non_persistent_ckpt_type", "model.teacher", "model.restore_modelopt_state"),
@@ -57,7 +57,7 @@ class BridgeTraining(CoreTraining):
     # ---- for the driver
 
     def obstacles(self) -> Iterator[Obstacle]:
-        for path in filter(self._at, UNSUPPORTED):
+        for path in filter(self._at, SETTINGS):
             yield Obstacle(f"Muster takes no snapshots of Megatron Bridge with {path}")
         if _module("gtp").is_gtp_remat_active(self._at("model")):
             yield Obstacle("Muster takes no snapshots of Megatron Bridge with rematerialized weights")
