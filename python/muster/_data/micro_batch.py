@@ -11,7 +11,7 @@ import torch.distributed as dist
 
 from .batch_norms import is_batch_norm
 from .layout import BATCH_VARIABLE, VARIABLE, Batch, evenly, fitting, share
-from .micro_batch_search import Trials
+from .micro_batch_search import SizeSearch
 from .out_of_memory import KillMarkers, is_short
 from .run_view import RunView
 
@@ -53,7 +53,7 @@ class MicroBatch:
         self._asked = self._asked_ever = False
         self._looked = 0  # steps in which the script has been watched
         self._unasked = False  # the script has not asked for its batch in one of those steps
-        self._search: Trials | None = None
+        self._search: SizeSearch | None = None
         self._took: float | None = None  # the step time with the size that is tried
         self.shrunk = False  # this entry ran out of memory, and the next entry uses a smaller size
         self.tries = False  # sizes are being tried, so step times are useless for other tuning
@@ -114,7 +114,7 @@ class MicroBatch:
             self._looked += 1
             self._unasked = self._unasked or not self._asked
 
-    def _judge(self, search: Trials, took: float) -> None:
+    def _judge(self, search: SizeSearch, took: float) -> None:
         search.judge(*self._greatest(took))
         self._took = None
         self._size = search.size
@@ -135,7 +135,7 @@ class MicroBatch:
         reason = int(*self._greatest(reason))
         sizes = self._fitting()
         if reason == READ:
-            self._search = Trials(sizes, {size: evenly(self._text, self._copies, size).accumulation for size in sizes})
+            self._search = SizeSearch(sizes, {size: evenly(self._text, self._copies, size).accumulation for size in sizes})
             return
         self.tries = False
         self._settled = self._size, self._copies

@@ -28,7 +28,7 @@ if TYPE_CHECKING:  # Python 3.8 cannot evaluate it
     Course = Generator[Try, float, int]
 
 
-class Trials:
+class SizeSearch:
     """Pure. Ranks that count the same steps and are told the same times always agree.
 
     size: the size of the micro-batch that the next step is to use

@@ -343,7 +343,7 @@ def values_of(slots: Slots, raw: bytes, objects: Mapping[str, Any], large: list[
     return list(value) if len(slots) > 1 else [value]
 
 
-def trial_loads(copy: Copy, objects: Mapping[str, Any]) -> dict[Slots, Callable[[], object]]:
+def loads_to_check(copy: Copy, objects: Mapping[str, Any]) -> dict[Slots, Callable[[], object]]:
     """Returns for each entry a function that unpickles it without copying its arrays."""
     parts = {slots: copy.large.get(slots, [entry]) for slots, entry in copy.entries.items()}
     whole = {slots: each for slots, each in parts.items() if not each[0].startswith(LARGE)}

@@ -25,9 +25,9 @@ from .arrays import Buffer, OptimizerState
 from .copies import Copier, Copy, Large, Slots
 from .graph import Graph, Roots
 from .late_folders import LateFolders, Made
+from .load_check import LoadCheck
 from .nodes import Attributes, RandomState
 from .sweep import Slot, Sweep
-from .trial import Trial
 
 DEEP_SHARE = 0.15  # of the budget for checks
 FILES_MAX = 64
@@ -90,7 +90,7 @@ class ScriptState:
     def __init__(self) -> None:
         self.has_failed = False
         self._graph: Graph | None = None
-        self._folders, self._trial = LateFolders({}, {}), Trial(self._tell)
+        self._folders, self._load_check = LateFolders({}, {}), LoadCheck(self._tell)
         self._sweep, self._copier = Sweep({}), Copier({})
         self._optimizers: list[torch.optim.Optimizer] = []
         self._record = EMPTY
@@ -345,7 +345,7 @@ class ScriptState:
             deep = self._commits <= 2 or budget.trained_ns >= self._deep_due
             changes = self._changes(deep)
             copy = self._copier.copy(changes, deep=deep)
-            load_on_trial(self._trial, self._copier, copy, self._graph)
+            begin_load_check(self._load_check, self._copier, copy, self._graph)
             self._deep_due = budget.due_ns(time.monotonic_ns() - began, DEEP_SHARE) if deep else self._deep_due
             changed = late_changes.between(before.entries, copy.entries, self._sums) if before.is_open else {}
             self._sums = {slots: (copy.entries.get(slots), last) for slots, (_, last) in changed.items()}
@@ -391,12 +391,12 @@ class ScriptState:
             self._record = self._record._replace(ahead={**self._record.ahead, **ahead})
 
 
-def load_on_trial(trial: Trial, copier: Copier, copy: Copy, graph: Graph) -> None:
+def begin_load_check(check: LoadCheck, copier: Copier, copy: Copy, graph: Graph) -> None:
     """Begins a test load of the copy that the copier has just made, if the copy has objects of new classes."""
     if copier.kinds:
         classes = [(str(kind.__module__), kind.__qualname__) for kind in copier.kinds]
         copier.kinds.clear()
-        trial.begin(classes, lambda: {named(slots): load for slots, load in copies.trial_loads(copy, graph.objects).items()})
+        check.begin(classes, lambda: {named(slots): load for slots, load in copies.loads_to_check(copy, graph.objects).items()})
 
 
 def _of_optimizer(index: int) -> str:

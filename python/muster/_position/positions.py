@@ -123,7 +123,7 @@ class DataPosition:
         if not (saved or self._epoch):  # no pass has committed, but a pass may have drawn its order
             self._unused = current.rewind(self._unused)
         if saved and saved.get("loses_draws"):
-            self._say("random numbers in the workers of the StatefulDataLoader start anew, so random augmentations may repeat or differ")
+            self._say("random numbers in the workers of the StatefulDataLoader start again, so augmentations may repeat or differ")
         if saved and saved["epoch"] == epoch:
             return current.resume(saved, self.batches(loader), self._former, self._say)
         return current.begin(saved, skip, self._say)

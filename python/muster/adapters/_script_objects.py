@@ -12,11 +12,11 @@ from .._objects import averages, copies, edited
 from .._objects.constants import Constants
 from .._objects.graph import Graph, Roots
 from .._objects.late_folders import LateFolders
+from .._objects.load_check import LoadCheck
 from .._objects.nodes import Attributes, RandomState
 from .._objects.ownership import PLAIN, is_scripts
-from .._objects.script_state import load_on_trial, named
+from .._objects.script_state import begin_load_check, named
 from .._objects.sweep import Slot
-from .._objects.trial import Trial
 from .._objects.walker import unused
 from .._state import additions
 from .._tensors.skeleton import leaves
@@ -91,7 +91,7 @@ class ScriptObjects:
         """As `_changes`, without a look that may take long."""
         return {(path, key): value for path, node in self.graph.nodes.items() for key, value in node.changes(False).items()}
 
-    def _entries(self, changes: Mapping[Any, Any], trial: Trial | None) -> dict[Any, Any]:
+    def _entries(self, changes: Mapping[Any, Any], check: LoadCheck | None) -> dict[Any, Any]:
         if self._keeps_results:
             changes = {slot: each.detach() if type(each) is torch.Tensor and each.grad_fn else each for slot, each in changes.items()}
         kept = {slot: value for slot, value in changes.items() if not (self._is_sharded and _is_wiring(slot[1], value))}
@@ -99,22 +99,22 @@ class ScriptObjects:
         copy = copier.copy(kept, reused={})
         if copy.uncopied:
             raise InexactError(f"a resume could not restore {named(copy.uncopied)}; see muster.stateless")
-        if trial:
-            load_on_trial(trial, copier, copy, self.graph)
+        if check:
+            begin_load_check(check, copier, copy, self.graph)
         return {slots: copy.large.get(slots, [entry]) for slots, entry in copy.entries.items()}
 
-    def state(self, may_doubt: bool = False, trial: Trial | None = None) -> dict[str, Any]:
+    def state(self, may_doubt: bool = False, check: LoadCheck | None = None) -> dict[str, Any]:
         """may_doubt: the caller drops the state if `doubt` turns out true"""
         changes = self._changes(may_doubt)
         tensors: dict[str, Any] = {"further": self._tensors(), "trainable": [each.requires_grad for each in self._parameters]}
         models = {**averages.in_containers(self.graph, changes), **averages.of_modules(self._further)}
         tensors.update(models=models, modules=list(self._further), firsts=edited.first_values(self.graph.nodes, changes))
-        return {"entries": self._entries(changes, trial), "folders": self._folders.made(changes), **tensors}
+        return {"entries": self._entries(changes, check), "folders": self._folders.made(changes), **tensors}
 
-    def entries(self, trial: Trial | None = None) -> dict[Any, Any]:
+    def entries(self, check: LoadCheck | None = None) -> dict[Any, Any]:
         """Returns the changed objects alone, at any point of the training. Large arrays are not copied, and may change further."""
         self.collect()
-        return self._entries(self._plain_changes(), trial)
+        return self._entries(self._plain_changes(), check)
 
     def load(self, state: Mapping[str, Any]) -> None:
         additions.load_trainable(self._parameters, state["trainable"])

@@ -25,8 +25,8 @@ from .._identity.built import is_started_by_shell
 from .._identity.check import check as check_job
 from .._launch import restarted_output
 from .._launch.first_training import SKIPS_FIRST
+from .._objects.load_check import LoadCheck
 from .._objects.script_state import named
-from .._objects.trial import Trial
 from .._patching import LASTING, Patches
 from .._position.findings import OWN_PARTS
 from .._position.positions import binds_size
@@ -135,7 +135,7 @@ class Snapshots:
         self._files: dict[str, torch.Tensor] = {}
         self._call, self._name = Call.here(), identity  # the name of the snapshot's training
         self.stages: list[Any] = [[identity, self._call]]
-        self._trial, self._unjudged_steps = Trial(self._tell), 0
+        self._load_check, self._unjudged_steps = LoadCheck(self._tell), 0
         self._errors = ResumedErrors(self.run.rank, lambda error: _is_lost_peer(error) or _is_outage(error), self._fail_load)
         self._signs: list[str] = []  # how this training differs from the snapshot's training
         self._saves = _resuming.follow_own_saves()
@@ -478,12 +478,12 @@ class Snapshots:
             self._try_objects(step)
         return is_due
 
-    @rank.tolerated("load the script's objects on trial")
+    @rank.tolerated("test-load the script's objects")
     def _try_objects(self, step: int) -> None:
         """The first snapshot of a large state may be many minutes away."""
         try:
             if self._objects:
-                self._objects.entries(self._trial)
+                self._objects.entries(self._load_check)
         except InexactError as error:
             self._tell(f"a snapshot of step {step} would have failed, because {error}")
 
@@ -493,7 +493,7 @@ class Snapshots:
         stops: all ranks end here, at a last snapshot"""
         is_saved = (self.is_due(step) or stops) and self.save(step, write, last=stops)
         if stops:
-            unloadable = next(filter(None, gather(self._trial.unloadable)), "")
+            unloadable = next(filter(None, gather(self._load_check.unloadable)), "")
             saved = "which is saved in a snapshot" + (f"; a resume will fail until {unloadable} can be loaded" if unloadable else "")
             stop.end(f"stopped after step {step}, {saved if is_saved else 'without a snapshot'}")
 
@@ -542,7 +542,7 @@ class Snapshots:
             if last and self.run.rank == 0:
                 self._saves.flush()
             if last:
-                self._trial.wait()
+                self._load_check.wait()
             self._store.bind_size(OWN_PARTS if is_bound else "")
             self._store.save(step, files, began_ns, last, doubt=self._objects and self._objects.doubt)
         progress.resume()
@@ -559,12 +559,12 @@ class Snapshots:
             self.is_saving = False
         archives = {} if self._has_saved else capture.archives()
         loads = {f"the snapshot's file {name}": each.load_without_tensors for name, each in archives.items()}
-        self._trial.begin([found for each in archives.values() for found in each.classes()], lambda: loads)
+        self._load_check.begin([found for each in archives.values() for found in each.classes()], lambda: loads)
         return capture.files()
 
     def _write_record(self, folder: Path, record: dict[str, Any], may_doubt: bool) -> None:
         positions = {name: each.value.state_dict() for name, each in self.run.positions.items()}
-        objects = self._objects and self._objects.state(may_doubt, self._trial)
+        objects = self._objects and self._objects.state(may_doubt, self._load_check)
         settings = {"settings": self.constructed()}
         torch.save({**record, **settings, "positions": positions, "objects": objects}, folder / _record_of(self.run.rank))
         if self.run.rank == 0:

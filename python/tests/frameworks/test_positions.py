@@ -242,7 +242,7 @@ def test_random_numbers_that_are_lost_with_persistent_workers_are_reported() -> 
     used, states = zip(*steps(built(make), DataPosition(), first))
     batch, _ = next(steps(built(make), DataPosition(), second, states[2]))[0]
     assert batch != used[3][0]
-    assert not first.said and len(second.said) == 1 and "start anew" in second.said[0]
+    assert not first.said and len(second.said) == 1 and "start again" in second.said[0]
 
 
 def test_skipped_samples_are_not_read() -> None:

@@ -4,7 +4,7 @@ import pickle
 import random
 
 import torch
-from muster._objects.trial import Trial
+from muster._objects.load_check import LoadCheck
 from muster._snapshots.capture import CAN_SKIP_DATA, Capture
 from muster._state import records
 
@@ -29,10 +29,10 @@ class Delegates:
 
 def tried(loads, *rounds):
     lines = []
-    trial = Trial(lines.append)
+    check = LoadCheck(lines.append)
     for classes in rounds or [[("script", "Meter")]]:
-        trial.begin(classes, lambda: loads)
-        trial.wait()
+        check.begin(classes, lambda: loads)
+        check.wait()
     return lines
 
 
@@ -40,7 +40,7 @@ def test_an_error_is_named_once_for_each_new_class():
     loads = {"`sound`": int, "`meter`": lambda: pickle.loads(pickle.dumps(Refuses()))}
     lines = tried(loads, [("torch", "Size")], [("script", "A")], [("script", "A")], [("script", "A"), ("script", "B")])
     assert len(lines) == 2
-    assert "`meter` cannot be loaded: ValueError: no state is accepted (at test_trial.py:" in lines[0]
+    assert "`meter` cannot be loaded: ValueError: no state is accepted (at test_load_check.py:" in lines[0]
 
 
 def test_a_load_neither_writes_nor_draws(tmp_path):

@@ -37,7 +37,7 @@ class _Effect(BaseException):
     """The load would have an effect outside its process, so a test load cannot judge it."""
 
 
-class Trial:
+class LoadCheck:
     """say: shows a line, from any thread
 
     unloadable: names the first value that has failed to load; empty if none has
@@ -62,8 +62,9 @@ class Trial:
             child = os.fork()
             if not child:
                 _try_each(loads, writing)
-            self._waiting.append(threading.Thread(target=self._report, args=(child, os.dup(reading)), daemon=True, name="muster-trial"))
-            self._waiting[-1].start()
+            thread = threading.Thread(target=self._report, args=(child, os.dup(reading)), daemon=True, name="muster-load-check")
+            self._waiting.append(thread)
+            thread.start()
         os.close(reading)
         os.close(writing)
 
@@ -75,7 +76,7 @@ class Trial:
                 name, problem = json.loads(line)
                 self.unloadable = self.unloadable or name
                 with contextlib.suppress(OSError):
-                    self._say(f"a resume would fail, because {name} cannot be loaded: {problem}. Training and its snapshots go on. {ADVICE}")
+                    self._say(f"a resume would fail, because {name} cannot be loaded: {problem}. Training and snapshots continue. {ADVICE}")
         with contextlib.suppress(ChildProcessError):
             os.waitpid(child, 0)
 
