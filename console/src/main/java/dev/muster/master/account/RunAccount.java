@@ -233,6 +233,7 @@ public final class RunAccount {
     if (workers.containsKey(worker)) {
       return;
     }
+    up(host); // New masters may adopt a group with a member on a host that was lost.
     host.workers++;
     if (host.workers > host.slots()) {
       resize(host, host.workers); // more workers than the node has registered slots

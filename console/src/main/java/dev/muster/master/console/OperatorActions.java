@@ -47,15 +47,15 @@ final class OperatorActions {
 
   Answer act(Order order) {
     var job = published.newest().view().job();
+    if ("stop".equals(order.act())) { // also before the master's first report
+      operator.stop("", job == null ? 0 : job.generation(), REASON);
+      return new Answer(true, "The run stops at its next step.");
+    }
     if (job == null) {
       return new Answer(false, "the run has no job yet");
     }
     var target = order.target() == null ? "" : order.target();
     return switch (order.act() == null ? "" : order.act()) {
-      case "stop" -> {
-        operator.stop("", job.generation(), REASON);
-        yield new Answer(true, "The run stops at its next step.");
-      }
       case "checkpoint" -> checkpoint();
       case "save" -> save(job.checkpointStep());
       case "pause" -> asked(operator.pause(true, REASON));

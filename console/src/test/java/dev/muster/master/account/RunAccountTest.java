@@ -59,6 +59,51 @@ class RunAccountTest {
     }
   }
 
+  /** New masters may adopt a group with a member that their predecessors have seen die. */
+  @Test
+  void givenEventsOfNodesAndGroupsInAnyOrder_whenBooked_thenTheLedgerKeepsItsCount() {
+    var topics =
+        List.of(
+            "node.registered",
+            "node.lost",
+            "node.left",
+            "node.draining",
+            "worker.launched",
+            "worker.exited",
+            "generation.formed",
+            "generation.revoked",
+            "job.detail",
+            "master.resumed",
+            Event.RESUMED);
+    for (long seed = 1; seed <= 300; seed++) {
+      var random = new Random(seed);
+      var account = new RunAccount();
+      for (int at = 1; at <= 60; at++) {
+        var node = "n" + random.nextInt(3);
+        var fields =
+            Map.<String, Object>of(
+                "node",
+                node,
+                "worker",
+                node + "/" + random.nextInt(2),
+                "slots",
+                1 + random.nextInt(2),
+                "workers",
+                random.nextInt(2),
+                "generation",
+                1 + at / 10,
+                "members",
+                List.of("n0/0", "n" + (1 + random.nextInt(2)) + "/0"));
+        var topic = topics.get(random.nextInt(topics.size()));
+        account.event(new Event(100L * at, topic, "training", fields));
+      }
+      var booked = account.account();
+      assertThat(booked.gpuNs().values().stream().reduce(BigInteger.ZERO, BigInteger::add))
+          .as("seed=%d", seed)
+          .isEqualTo(booked.allocated());
+    }
+  }
+
   private Stream<Event> events(String topic) {
     return lines.stream()
         .filter(Event.class::isInstance)
