@@ -30,8 +30,8 @@
  * <p>Snapshots go through a safetensors file, because Python's standard library lacks the CRC32C of
  * the snapshot format. An unmanaged command's snapshots are keyed by local rank, so the next
  * process there reuses them: it discards those newer than the agreed state and never overwrites
- * that one. Its ranks prefer what a later generation saved, and fall back to the previous state if
- * one of them cannot read it. Each agent writes its shards to storage and commits the step once all
- * are there; if two try at once, one succeeds and the other finds the checkpoint.
+ * that one. The master chooses the state that its ranks resume from. Each agent writes its shards
+ * to storage and commits the step once all are there; if two try at once, one succeeds and the
+ * other finds the checkpoint.
  */
 package dev.muster.worker.agent;

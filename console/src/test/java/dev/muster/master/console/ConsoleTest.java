@@ -213,6 +213,19 @@ class ConsoleTest {
     assertThat(asked).containsExactly("checkpoint", "replace n0/1", "drain n0", "stop");
   }
 
+  @Test
+  void givenNoProgressYet_whenAskedToStop_thenTheMasterHearsIt() throws Exception {
+    outlet.close();
+    folder = RunFolder.create(temp.resolve("early"));
+    outlet = open(folder);
+    outlet.event(event("node.registered", "node n0", Map.of("node", "n0", "slots", 2)));
+    assertThat(outlet.newest().view().job()).isNull();
+    where = RunFiles.read(folder.console(), ConsoleFile.class).orElseThrow();
+
+    assertThat(act("stop", "", 0)).contains("\"accepted\":true");
+    assertThat(asked).containsExactly("stop");
+  }
+
   private String act(String act, String target, long generation) throws IOException {
     var order = RunJson.bytes(new OperatorActions.Order(act, target, generation, null, null));
     return ask("POST", "/act", new String(order, StandardCharsets.UTF_8), host(), token());

@@ -9,9 +9,9 @@
  * not at all.
  *
  * <p>A state that cannot be read ends the group, counts as no worker's failure, and is not offered
- * again. The next choice is another holder's memory, then storage, then an earlier step, then step
- * 0. A restarted master lists the storage before it forms a group, because the last commit may be
- * missing from the journal.
+ * again. The next choice is another holder's memory, then storage, then an earlier step; if none
+ * loads, the run stops. A restarted master lists the storage before it forms a group, because the
+ * last commit may be missing from the journal.
  *
  * <p>When a job stops, each rank reports the newest step it has begun and begins no other. No step
  * commits unless all have begun it, so all ranks halt after the lowest of these. Each host saves
