@@ -28,7 +28,11 @@ def refuse(text: str, step: int) -> NoReturn:
 
 
 def plan_exit(text: str, step: int) -> None:
-    """Called by all ranks. If the script now exits with 0, the run is stopped rather than finished, and the same command resumes it."""
+    """Called by all ranks. If the script now exits with 0, the run is stopped rather than finished, and the same command resumes it.
+
+    Only Megatron's early exits count, since Megatron expects another start. Lightning's `max_time` is a budget for the whole training,
+    and Trainer's `should_training_stop` cannot be told from early stopping.
+    """
     _tell(PLANNED_EXIT, text, step)
 
 

@@ -4,8 +4,9 @@
  *
  * <p>A process is announced to the warden before it starts, by the variable {@code MUSTER_LAUNCH},
  * so an agent that is killed right after the fork leaks nothing. {@code PR_SET_PDEATHSIG} is not
- * enough: it reaches only the direct child, and depends on the thread that started it. Managed
- * workers also watch their lease themselves.
+ * enough: it reaches only the direct child, and depends on the thread that started it. It also does
+ * nothing when the agent is frozen, and containers often lack the permission for {@code
+ * cgroup.kill}. Managed workers also watch their lease themselves.
  *
  * <p>{@code DeathWatch} learns of a killed worker from its robust futex, and trusts that only if
  * {@code /proc/PID/stat} already names the fatal signal. The dying process gets the lowest

@@ -14,5 +14,8 @@
  * commits. A consumer outside the group holds a range only until a rank's step claims it: its own
  * report could arrive after the step was saved, and a restore would lease the range twice. A lease
  * expires with its generation, or when its consumer is silent for the length of a lease.
+ *
+ * <p>The positions are the replicated tensor {@code muster.positions}, so they match the model
+ * after any restore. In the journal or the manifest, they would have to be restored separately.
  */
 package dev.muster.master.data;

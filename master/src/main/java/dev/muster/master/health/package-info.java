@@ -15,5 +15,8 @@
  * connectivity checks, which choose the one that continues. All nodes are checked when the first
  * group's workers are ready and idle. Nodes that lost a rank or returned are checked while the
  * group trains, and a node without a rank gets none before it passes.
+ *
+ * <p>Checking all nodes before every group would take longer than a recovery. A slow node is not
+ * excluded outright, because only step times show whether that pays.
  */
 package dev.muster.master.health;

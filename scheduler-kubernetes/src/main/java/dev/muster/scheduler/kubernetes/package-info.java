@@ -7,5 +7,8 @@
  * parallelism to get a pod, and lowers it to give one back. Its pods avoid each other's nodes, and
  * it keeps them off a bad node by binding a small <em>blocker</em> pod to it, which the manifests
  * have created under a known name.
+ *
+ * <p>An operator with a custom resource would need an administrator, and tainting a node would need
+ * rights to the whole cluster.
  */
 package dev.muster.scheduler.kubernetes;

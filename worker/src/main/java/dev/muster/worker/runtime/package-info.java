@@ -10,5 +10,8 @@
  * since it takes CPU from training, and immediately when a real command arrives. Classes that
  * HotSpot first loads during a recovery can invalidate compiled code; {@code
  * -Xlog:jit+compilation=debug,class+load} shows them.
+ *
+ * <p>A hook for the warm-up would burden every user, and JDK 25's AOT cache is slower with the
+ * Vector API's module.
  */
 package dev.muster.worker.runtime;
