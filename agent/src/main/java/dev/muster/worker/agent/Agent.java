@@ -165,7 +165,7 @@ public final class Agent implements Core<AgentEvent> {
       case AgentEvent.StoreLooked e -> store.looked(e, fx);
       case AgentEvent.PeersTried(var trial, var unreached) ->
           link.tell(new ToMaster.PeersTried(settings.node(), trial, unreached), fx);
-      case AgentEvent.GpusTimed(var told) -> link.tell(told, fx);
+      case AgentEvent.GpusTimed(var told) -> gpus.timed(told, fx);
       case AgentEvent.NodeTried(var told) -> link.tell(told, fx);
       case AgentEvent.Knocked e ->
           link.tell(new ToMaster.Knocked(settings.node(), e.number(), e.answered()), fx);

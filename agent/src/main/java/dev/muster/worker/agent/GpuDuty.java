@@ -47,6 +47,13 @@ final class GpuDuty {
     }
   }
 
+  /** Reports the node's check of its GPUs, and bars those whose matmul was wrong. */
+  void timed(ToMaster.GpusChecked check, Effects<AgentEvent> fx) {
+    link.tell(check, fx);
+    var wrong = check.gpus().stream().filter(gpu -> !gpu.right() && !gpu.uuid().isEmpty());
+    bar(wrong.map(ToMaster.GpuTime::uuid).toList(), fx);
+  }
+
   /** Treats these GPUs as failed from now on. */
   void bar(List<String> uuids, Effects<AgentEvent> fx) {
     barred.addAll(uuids);

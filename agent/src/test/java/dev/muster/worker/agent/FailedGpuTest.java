@@ -11,7 +11,9 @@ import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster.AssignedGpu;
+import dev.muster.protocol.message.ToMaster.GpuTime;
 import dev.muster.protocol.message.ToMaster.GpusAssigned;
+import dev.muster.protocol.message.ToMaster.GpusChecked;
 import dev.muster.protocol.message.ToMaster.GpusFailed;
 import java.util.List;
 import java.util.stream.IntStream;
@@ -131,6 +133,18 @@ class FailedGpuTest {
     assertThat(performed(AgentAction.LaunchProcess.class))
         .allSatisfy(launch -> assertThat(launch.gpus()).contains(List.of("GPU-1")));
     assertThat(killed()).startsWith(worker(3));
+  }
+
+  @Test
+  void givenWrongMatmulInTheCheck_whenItIsReported_thenThatGpuGetsNoRank() {
+    agent.welcomed().ready(3).running(2);
+    fails(-1, 3, false, null);
+    var times =
+        IntStream.range(0, 3).mapToObj(n -> new GpuTime(n, "GPU-" + n, "H100", 1, n != 1)).toList();
+    agent.clear().on(new AgentEvent.GpusTimed(new GpusChecked(NODE, times, 0)));
+    assertThat(agent.sent(GpusFailed.class))
+        .containsExactly(new GpusFailed(NODE, "GPU 1 (wrong results)", 2, List.of(worker(1))));
+    assertThat(killed()).containsExactly(worker(1));
   }
 
   @Test

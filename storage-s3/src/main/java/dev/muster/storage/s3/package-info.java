@@ -8,10 +8,10 @@
  * <p>{@code StepStorage} decides what is written and deleted in which order; this package only maps
  * the operations. A temporary file is a multipart upload, a rename is {@code
  * CompleteMultipartUpload}, fencing an older writer is {@code AbortMultipartUpload}, and leftovers
- * are found with {@code ListMultipartUploads}. Even a small file takes these three requests. A
- * writer keeps one part off the heap and sends parts sequentially. Readers pin the ETag, so a
- * replaced file is an error and never a mixture. A request costs about as much as 4 MiB, so shorter
- * ranges are read together with the gaps between them.
+ * are found with {@code ListMultipartUploads}. Even a small file takes these three requests. A file
+ * of known size is sent in many parts at once. Readers pin the ETag, so a replaced file is an error
+ * and never a mixture. A request costs about as much as 4 MiB, so shorter ranges are read together
+ * with the gaps between them.
  *
  * <p>The AWS SDK provides the usual credentials, regions and retries. It uses the Apache HTTP
  * client: with the smaller {@code url-connection-client}, uploads failed on keep-alive connections
