@@ -67,12 +67,17 @@ final class Browser implements AutoCloseable {
         case "" ->
             Optional.ofNullable(answers.remove(told.path("id").asInt()))
                 .ifPresent(answer -> answer.complete(told)); // no caller awaits the reply to YES
-        case "Page.javascriptDialogOpening" -> from.sendText(YES, true);
+        case "Page.javascriptDialogOpening" -> Thread.startVirtualThread(() -> send(from, YES));
         case "Runtime.exceptionThrown" -> problems.add(parameters.toString());
         case "Runtime.consoleAPICalled" -> note(parameters.path("type"), parameters);
         case "Log.entryAdded" -> note(parameters.path("entry").path("level"), parameters);
         default -> {} // says nothing of interest here
       }
+    }
+
+    /** A WebSocket refuses a message while the former one counts as pending. */
+    synchronized void send(WebSocket to, String text) {
+      to.sendText(text, true).orTimeout(LIMIT.toSeconds(), TimeUnit.SECONDS).join();
     }
 
     private void note(JsonNode level, JsonNode what) {
@@ -154,10 +159,8 @@ final class Browser implements AutoCloseable {
     int id = page.commands.incrementAndGet();
     var answer = new CompletableFuture<JsonNode>();
     page.answers.put(id, answer);
-    socket
-        .sendText(
-            JSON.writeValueAsString(Map.of("id", id, "method", method, "params", parameters)), true)
-        .get(LIMIT.toSeconds(), TimeUnit.SECONDS);
+    page.send(
+        socket, JSON.writeValueAsString(Map.of("id", id, "method", method, "params", parameters)));
     var told = answer.get(LIMIT.toSeconds(), TimeUnit.SECONDS);
     if (told.has("error")) {
       throw new AssertionError(method + ": " + told.path("error"));
