@@ -10,6 +10,7 @@ from typing import Any
 import torch
 
 from .._state import records
+from .._state.rng import GPUS
 from .._tensors.memory import view_of
 from .._tensors.skeleton import REST, join
 from . import RefusalError, pickles
@@ -78,8 +79,8 @@ def _legacy(state: dict[str, Any]) -> tuple[Any, ...]:
 
 
 def _for_all_gpus(random: list[Any], number: int) -> list[Any]:
-    """Frameworks set the generator of every GPU of a node, of which a rank uses one."""
-    return [random[number]["cuda"]] * min(len(random), 8)
+    """Frameworks set the generator of every GPU of a node, of which a rank uses one. The records of earlier releases lack that number."""
+    return [random[number]["cuda"]] * max(each.get(GPUS, min(len(random), 8)) if "cuda" in each else 0 for each in random)
 
 
 def _numbered(states: dict[str, Any], kind: str) -> list[Any]:

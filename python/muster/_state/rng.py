@@ -16,7 +16,7 @@ from .._tensors.memory import view_at
 from . import records
 from .records import Call
 
-ORIGIN = "origin"
+ORIGIN, GPUS = "origin", "gpus"  # the entries of a record that are no generators. GPUS: how many the rank sees, for an export
 
 
 class Defaults:
@@ -50,7 +50,8 @@ class Defaults:
         if (slow, own, self.origin) != self._states:
             state = {name: Call(pickle.loads, pickled) for name, pickled in slow.items()}
             state.update({name: Call(records._tensor, raw, "uint8", (len(raw),), False) for name, raw in own.items()})
-            self._states, self._pickled = (slow, own, self.origin), pickle.dumps({**state, ORIGIN: self.origin}, protocol=4)
+            gpus = {GPUS: torch.cuda.device_count()} if "cuda" in own else {}
+            self._states, self._pickled = (slow, own, self.origin), pickle.dumps({**state, **gpus, ORIGIN: self.origin}, protocol=4)
         return self._pickled
 
     def load_state_dict(self, state: dict[str, Any]) -> None:

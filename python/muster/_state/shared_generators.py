@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from .._groups.spread import gather, spread_object
 from . import records
-from .rng import ORIGIN, Defaults
+from .rng import GPUS, ORIGIN, Defaults
 
 
 class Report(NamedTuple):
@@ -68,5 +68,5 @@ def _are_equal(states: Sequence[dict[str, bytes]], name: str) -> bool:
 
 
 def _digests(pickled: bytes) -> dict[str, bytes]:
-    states = {name: state for name, state in pickle.loads(pickled).items() if name != ORIGIN}
+    states = {name: state for name, state in pickle.loads(pickled).items() if name not in (ORIGIN, GPUS)}
     return {name: hashlib.blake2b(records.dumps(state), digest_size=8).digest() for name, state in states.items()}
