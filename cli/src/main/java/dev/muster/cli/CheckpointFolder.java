@@ -1,8 +1,13 @@
 package dev.muster.cli;
 
 import dev.muster.cli.process.RunsDirectory;
+import dev.muster.cli.rendezvous.Outcome;
+import dev.muster.cli.rendezvous.RendezvousStore;
 import dev.muster.cli.rendezvous.RunPointer;
+import dev.muster.cli.rendezvous.RunRecord;
 import dev.muster.protocol.job.JobSpecException;
+import dev.muster.protocol.run.Result;
+import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.protocol.run.StoredJob;
 import dev.muster.state.storage.Catalog;
@@ -11,6 +16,7 @@ import dev.muster.state.storage.CheckpointStorage;
 import dev.muster.state.storage.Retention;
 import dev.muster.state.storage.Storages;
 import java.io.IOException;
+import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Comparator;
@@ -90,6 +96,19 @@ record CheckpointFolder(String place, CheckpointStorage storage, Optional<RunFol
         run.filter(folder -> Files.exists(folder.job()) && Files.notExists(folder.runId()));
     var files = Storages.smallFiles(unnamed.map(folder -> folder.root().toString()).orElse(place));
     return CheckpointTrust.secretOf(this).map(secret -> new ChangeLog(files, secret));
+  }
+
+  /** Returns how the run has ended; nothing while it trains, or if this user cannot tell. */
+  Optional<Result> result() throws IOException {
+    try {
+      var record = RendezvousStore.at(Storages.absolute(place)).record();
+      if (record.isPresent() || run.isEmpty()) {
+        return record.map(RunRecord::outcome).map(Outcome::result);
+      }
+      return RunFiles.read(run.get().result(), Result.class);
+    } catch (AccessDeniedException ofAnotherUser) {
+      return Optional.empty();
+    }
   }
 
   /** Returns the retention of the run's last start; nothing if this host has not seen that job. */

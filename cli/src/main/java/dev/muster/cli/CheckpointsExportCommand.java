@@ -1,6 +1,7 @@
 package dev.muster.cli;
 
 import dev.muster.cli.console.CheckpointTable;
+import dev.muster.protocol.run.RunState;
 import dev.muster.state.model.Models;
 import dev.muster.state.storage.Catalog;
 import dev.muster.state.storage.CheckpointReader;
@@ -143,6 +144,9 @@ final class CheckpointsExportCommand implements Callable<Integer> {
       throws IOException, InterruptedException {
     requireValid(folder, chosen, Depth.SIZES);
     try (var reader = CheckpointReader.open(folder.storage(), chosen)) {
+      if (step == null && SavedFiles.areIn(reader)) {
+        requireNoLaterSuccess(folder, chosen);
+      }
       if (framework) {
         FrameworkExport.requireConvertible(reader);
       }
@@ -160,6 +164,19 @@ final class CheckpointsExportCommand implements Callable<Integer> {
       } else {
         exportState(reader);
       }
+    }
+  }
+
+  /** The last step of a script that resumes from memory gets no snapshot. */
+  private static void requireNoLaterSuccess(CheckpointFolder folder, long chosen)
+      throws IOException {
+    var success = folder.result().filter(result -> result.state() == RunState.SUCCEEDED);
+    if (success.isPresent() && success.get().steps() > chosen) {
+      throw UserError.failed(
+          ("the run has succeeded, but no checkpoint has its final weights, so nothing is exported:"
+                  + " lastStep=%d newestCheckpoint=%d folder=%s; use the weights that the script"
+                  + " has saved at its end, or export the earlier ones with --step %2$d")
+              .formatted(success.get().steps(), chosen, folder.place()));
     }
   }
 

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.collectives.DType;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.protocol.run.RunState;
 import dev.muster.state.storage.CheckpointStorage;
 import dev.muster.state.storage.CheckpointWriter;
 import dev.muster.state.storage.PosixStorage;
@@ -21,10 +22,13 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** The checkpoint commands on real files: what they print, and their exit codes. */
 @Tag("slow")
@@ -193,6 +197,30 @@ class CheckpointsCommandTest {
     assertThat(whole(to)).containsExactly(200, 200, 201, 202, 203, 204, 205);
     assertThat(execute("export", run(), "--step", "100", "--to", to.toString())).isZero();
     assertThat(whole(to)).startsWith(100, 100, 101);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"SUCCEEDED, 450, 1", "SUCCEEDED, 400, 0", "CANCELLED, 450, 0"})
+  void givenFilesOfStep400_whenExported_thenASuccessWithLaterStepsNeedsTheFlag(
+      RunState state, long steps, int exitCode) throws IOException {
+    var bytes = Arena.ofAuto().allocate(8, 8);
+    var files =
+        Stream.of("muster.files.0", "muster.file.0/weights")
+            .map(name -> NamedTensor.replicated(name, DType.UINT8, new long[] {8}, bytes))
+            .toList();
+    var writer = new CheckpointWriter(storage, "run-1");
+    writer.writePart(400, 1, 1, writer.writeShard(400, 1, 0, files));
+    writer.commitParts("job", 400, 1, 1);
+    Files.writeString(run.result(), "{\"state\": \"%s\", \"steps\": %d}".formatted(state, steps));
+    var to = directory.resolve("exported");
+
+    assertThat(execute("export", run(), "--to", "" + to)).as("%s", err).isEqualTo(exitCode);
+    if (exitCode != 0) {
+      assertThat(err.toString()).contains("lastStep=450", "--step 400");
+      assertThat(to).doesNotExist();
+      assertThat(execute("export", run(), "--step", "400", "--to", "" + to)).isZero();
+    }
+    assertThat(to.resolve("weights")).hasSize(8);
   }
 
   /** The scalar and then the matrix, behind the header: order of type, then of name. */

@@ -270,4 +270,24 @@ class SavedFilesTest {
     assertSucceeds(named(name, 2, kind + " --nnodes 1 --nproc-per-node 2"));
     assertThat(numbers("starts.log")).containsExactly(0L, last);
   }
+
+  @Test
+  void givenSuccessAfterTheNewestCheckpoint_whenExported_thenTheStepMustBeNamed()
+      throws IOException {
+    var name = ProcessTable.unique("files");
+    var flags = PLAIN + " --nnodes 1 --nproc-per-node 1 -Dmuster.checkpoint.memory-every=1000";
+    var first = named(name, 0, flags);
+    first.awaitStep(10);
+    ProcessTable.signal(first.pid(), "TERM");
+    first.awaitExit();
+    long last = numbers("steps.log").getLast();
+    finish();
+    assertSucceeds(named(name, 0, flags));
+
+    var none = new RunFolder(muster.directory().resolve(ProcessTable.unique("none")));
+    var export = muster.command(none, "checkpoints", "export", "./saved", "--to", "exported");
+
+    assertThat(export.awaitExit()).as(export.output()).isOne();
+    assertThat(export.output()).contains("lastStep=" + (last + 1), "--step " + last);
+  }
 }
