@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     WhenImported = Callable[[str, Callable[[ModuleType], object]], None]
 
 RESUMABLE = "resumable"  # as in the Java class ExitInspector
+REHEARSAL = "MUSTER_REHEARSAL"  # as in the Java class Rehearsal
 UNDECIDED, RESUMED, ANEW = "", "resumed", "anew"  # how an attempt has begun to train
 
 SCRATCH = (".lock", ".pyc", "/__pycache__/", "/.cache/")  # parts of paths
@@ -104,20 +105,20 @@ class Keeper:
             self.keep(arguments[1] if len(arguments) > 1 else f or filename, in_place=True)
 
         def follow_paths(module: ModuleType) -> None:
-            _precede(module.Path, "unlink", lambda path, *_, **__: removes(path))
+            precede(module.Path, "unlink", lambda path, *_, **__: removes(path))
             for name in ("rename", "replace"):
-                _precede(module.Path, name, lambda path, target: replaces(path, target))
+                precede(module.Path, name, lambda path, target: replaces(path, target))
 
         for name in ("remove", "unlink"):
-            _precede(os, name, removes)
+            precede(os, name, removes)
         for name in ("rename", "replace"):
-            _precede(os, name, replaces)
-        _precede(os, "open", opens_descriptor)
-        _precede(os, "truncate", lambda path, length: self.keep(None if length else path, in_place=True))
+            precede(os, name, replaces)
+        precede(os, "open", opens_descriptor)
+        precede(os, "truncate", lambda path, length: self.keep(None if length else path, in_place=True))
         for module in ("builtins", "io"):
-            _precede(sys.modules[module], "open", self._opens)
-        when_imported("torch", lambda module: _precede(module, "save", saves))  # both functions open their file in native code
-        when_imported("safetensors.torch", lambda module: _precede(module, "serialize_file", saves))
+            precede(sys.modules[module], "open", self._opens)
+        when_imported("torch", lambda module: precede(module, "save", saves))  # both functions open their file in native code
+        when_imported("safetensors.torch", lambda module: precede(module, "serialize_file", saves))
         if sys.version_info < (3, 11):  # its `pathlib` has its own references to the functions of `os`
             when_imported("pathlib", follow_paths)
 
@@ -139,7 +140,7 @@ class Keeper:
             return
         self._busy.add(_thread.get_ident())
         try:
-            path = _resolved(os.fsdecode(name), folder, follows_link=in_place)
+            path = resolved(os.fsdecode(name), folder, follows_link=in_place)
             attempt = self._attempt_that_keeps(path)
             if attempt is not None:
                 self._keep(path, attempt, in_place)
@@ -151,6 +152,8 @@ class Keeper:
             self._busy.discard(_thread.get_ident())
 
     def _attempt_that_keeps(self, path: str) -> int | None:
+        if REHEARSAL in os.environ:  # `muster_undo` keeps the user's files, and the files of earlier attempts have no value
+            return None
         if is_scratch(path) or path.startswith(self._run_folder + os.sep) or any(part in path for part in NOT_SAVED):
             return None
         status = os.lstat(path)
@@ -179,14 +182,14 @@ class Keeper:
     def _places(self, path: str) -> Iterator[str]:
         """A file that is on another file system than the run folder is kept in the outermost writable folder of its file system."""
         device = os.lstat(path).st_dev
-        outer = [folder for folder in _parents(path) if os.stat(folder).st_dev == device and os.access(folder, os.W_OK)]
+        outer = [folder for folder in parents(path) if os.stat(folder).st_dev == device and os.access(folder, os.W_OK)]
         if os.stat(self._run_folder).st_dev == device or not outer:
             yield os.path.join(self._run_folder, "kept")
         for folder in outer[-1:]:
             yield os.path.join(folder, f".muster-kept-{os.getuid()}", os.environ.get("MUSTER_RUN_ID", "run"))
 
 
-def _precede(owner: Any, name: str, before: Callable[..., None]) -> None:
+def precede(owner: Any, name: str, before: Callable[..., None]) -> None:
     """Has `before` called with the arguments of each call of that function."""
     plain = getattr(owner, name)
 
@@ -257,13 +260,15 @@ def _free_name(target: str, path: str) -> str:
     return name
 
 
-def _parents(path: str) -> Iterator[str]:
+def parents(path: str) -> Iterator[str]:
+    """The folders above an absolute path, the innermost first."""
     while path != os.sep:
         path = os.path.dirname(path)
         yield path
 
 
-def _resolved(name: str, folder: int | None, follows_link: bool) -> str:
+def resolved(name: str, folder: int | None, follows_link: bool) -> str:
+    """The absolute path without links. `folder` is the descriptor that the name is relative to."""
     path = name if folder is None or folder < 0 else os.path.join(os.readlink(f"/proc/self/fd/{folder}"), name)
     return os.path.realpath(path) if follows_link else os.path.join(os.path.realpath(os.path.dirname(path)), os.path.basename(path))
 

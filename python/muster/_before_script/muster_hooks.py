@@ -6,11 +6,12 @@ import os
 import sys
 
 if __package__:
-    from . import muster_gpus, muster_inputs, muster_reads
+    from . import muster_gpus, muster_inputs, muster_reads, muster_undo
 else:  # `sitecustomize` has imported this module
     import muster_gpus  # type: ignore[no-redef]
     import muster_inputs  # type: ignore[no-redef]
     import muster_reads  # type: ignore[no-redef]
+    import muster_undo  # type: ignore[no-redef]
 
 TYPE_CHECKING = False  # a script is to find no module loaded for our sake
 if TYPE_CHECKING:
@@ -130,7 +131,8 @@ def gate_gpus() -> None:
 
 
 def follow_files(run: str, when_rank: WhenRank = at_once) -> None:
-    """Runs in a managed worker too. A later start of the run compares the files that the script reads."""
+    """Runs in a managed worker too. A later start of the run compares the files that the script reads, and a rehearsal undoes its writes."""
+    muster_undo.begin(when_imported)
     if run and "MUSTER_KEY_FILE" in os.environ and not muster_reads.current():
         reads = muster_reads.Reads(run, when_imported)
         when_rank(reads.begins)

@@ -8,10 +8,10 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from .._before_script.muster_attempts import REHEARSAL
 from .._objects.graph import Graph
 from .description import Describer
 
-FOLDER = "MUSTER_REHEARSAL"  # as in the Java class Rehearsal
 FIRST_CUT, CUT_EVERY = 8, 15  # steps. Each cut comes three steps after a snapshot
 LOOK_SECONDS = 0.01
 
@@ -21,7 +21,7 @@ _graph: Graph | None = None
 
 def folder() -> str:
     """Empty outside of a rehearsal."""
-    return os.environ.get(FOLDER, "")
+    return os.environ.get(REHEARSAL, "")
 
 
 def begin() -> None:

@@ -51,6 +51,18 @@ def update(model, optimizer, rows):
     return loss.item()
 
 
+def save(model):
+    """Changes the files in the output folder, if the second argument names one."""
+    for folder in map(pathlib.Path, sys.argv[2:]):
+        torch.save(model.state_dict(), folder / "best.pt")
+        (folder / "old.pt").unlink(missing_ok=True)
+        (folder / "last.pt").write_text("by the script")
+        with open(folder / "log.txt", "a") as log:
+            log.write("by the script")
+        while (folder / "hold").exists():
+            time.sleep(0.02)
+
+
 def noisy(rows):
     return torch.stack(rows) + torch.rand(1)
 
@@ -71,6 +83,7 @@ def wrapped():
             assert not (KIND == "faulty" and epoch), "the script has a bug"
             time.sleep(0.02)  # `--fail` follows the reported steps
             pathlib.Path("written").write_text("by the script")
+            save(model)
     torch.distributed.destroy_process_group()
 
 
@@ -80,6 +93,7 @@ def in_place(run):
     parallel = DistributedDataParallel(model)
     for _ in run.steps(30):
         update(parallel, optimizer, DATA[torch.randint(64, (4,))])
+        save(model)
 
 
 if KIND == "in_place":

@@ -3,37 +3,62 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.run.RunFolder;
+import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.api.io.TempDir;
 
 /** A rehearsal, and the first minute of a run, tell whether a script resumes. */
 @Tag("resumes")
 @Timeout(Await.TEST_SECONDS)
 class ResumeRehearsalTest {
   private static final String SCRIPT = FrameworkRuns.SCRIPTS.resolve("rehearsed.py").toString();
+  private static final List<String> USERS_FILES = List.of("best.pt", "old.pt", "log.txt");
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
+
+  /** Is outside the working folder, so that no overlay covers it. */
+  @TempDir private Path outputFolder;
+
+  @BeforeEach
+  void writeUsersFiles() throws IOException {
+    for (var name : USERS_FILES) {
+      Files.writeString(outputFolder.resolve(name), name);
+    }
+  }
 
   @BeforeEach
   void choosePython() {
     muster.environment("PYTHON_EXEC", Libraries.python("pytorch"));
   }
 
-  private String rehearse(int exitCode, String... words) {
+  private MusterProcess start(String... words) {
     var line =
         new ArrayList<>(List.of("check", "--rehearse", "--name", "job", "--checkpoints", "saved"));
     line.addAll(List.of("--nproc-per-node", "2"));
     line.addAll(List.of(words));
-    var check =
-        muster.command(
-            new RunFolder(muster.directory().resolve(ProcessTable.unique("e2e"))),
-            line.toArray(String[]::new));
+    return muster.command(
+        new RunFolder(muster.directory().resolve(ProcessTable.unique("e2e"))),
+        line.toArray(String[]::new));
+  }
+
+  private void assertLeftAsFound(String output) {
+    assertThat(outputFolder.toFile().list()).as(output).hasSameElementsAs(USERS_FILES);
+    USERS_FILES.forEach(name -> assertThat(outputFolder.resolve(name)).hasContent(name));
+    assertThat(muster.directory().resolve("written")).doesNotExist();
+    assertThat(output).contains("are undone; you may delete the files that it wrote");
+  }
+
+  private String rehearse(int exitCode, String... words) {
+    var check = start(words);
     assertThat(check.awaitExit()).as(check.output()).isEqualTo(exitCode);
     assertThat(muster.directory().resolve("runs")).doesNotExist();
     assertThat(muster.directory().resolve("saved")).doesNotExist();
@@ -43,15 +68,30 @@ class ResumeRehearsalTest {
   @Test
   @Tag("gate")
   void givenWrappedLoopWithRandomNumbersAndATime_whenItIsRehearsed_thenItIsExact() {
-    var output = rehearse(0, SCRIPT, "wrapped");
+    var output = rehearse(0, SCRIPT, "wrapped", "" + outputFolder);
     assertThat(output).contains("exact: ");
-    assertThat(Files.exists(muster.directory().resolve("written")))
-        .isEqualTo(!output.contains("is discarded"));
+    assertLeftAsFound(output);
   }
 
   @Test
   void givenRecoveryInPlace_whenItIsRehearsed_thenItIsExact() {
-    assertThat(rehearse(0, "--elastic", SCRIPT, "in_place")).contains("exact: ");
+    var output = rehearse(0, "--elastic", SCRIPT, "in_place", "" + outputFolder);
+    assertThat(output).contains("exact: ");
+    assertLeftAsFound(output);
+  }
+
+  @Test
+  void givenChangedFiles_whenTheRehearsalIsInterrupted_thenTheyAreLeftAsFound() throws IOException {
+    var hold = Files.createFile(outputFolder.resolve("hold"));
+    var check = start(SCRIPT, "wrapped", "" + outputFolder);
+    var last = outputFolder.resolve("last.pt");
+    check.await("a save", () -> Optional.of(last).filter(file -> file.toFile().length() > 0));
+
+    ProcessTable.signal(check.pid(), "TERM");
+
+    assertThat(check.awaitExit()).as(check.output()).isEqualTo(143);
+    Files.delete(hold);
+    assertLeftAsFound(check.output());
   }
 
   @Test

@@ -61,32 +61,22 @@ final class Rehearsal {
       var rehearsal = new Rehearsal(scratch);
       var command = rehearsal.command(words, python);
       boolean hasOverlay = overlay.works();
-      findings.accept(writes(hasOverlay));
+      var files = new UserFiles(scratch.root(), python, hasOverlay);
       if (hasOverlay) {
         command.command(overlay.around(command.command()));
       }
       var process = command.start();
-      var interrupted = new Thread(() -> abandon(process, scratch, overlay));
+      var interrupted = new Thread(() -> abandon(process, files, scratch, overlay));
       Runtime.getRuntime().addShutdownHook(interrupted);
       try {
         findings.accept(rehearsal.explained(rehearsal.direct(process)));
       } finally {
         kill(process);
+        findings.accept(files.putBack());
         Runtime.getRuntime().removeShutdownHook(interrupted);
       }
       return rehearsal.printed();
     }
-  }
-
-  private static Finding writes(boolean hasOverlay) {
-    return hasOverlay
-        ? Finding.ok(
-            "writes",
-            "what the script writes below the working folder is discarded; its other files stay")
-        : Finding.warn(
-            "writes",
-            "the files that the script writes stay, as after a killed run, because this folder or"
-                + " host allows no overlay; remove its checkpoints before the real run");
   }
 
   private ProcessBuilder command(List<String> words, JobPython python) {
@@ -207,11 +197,13 @@ final class Rehearsal {
     process.onExit().join();
   }
 
-  private static void abandon(Process process, ScratchRun scratch, Overlay overlay) {
+  private static void abandon(
+      Process process, UserFiles files, ScratchRun scratch, Overlay overlay) {
     kill(process);
+    var writes = files.putBack();
     try (scratch;
         overlay) {
-      System.err.println("muster: the rehearsal is interrupted");
+      System.err.println("muster: the rehearsal is interrupted; " + writes.detail());
     } catch (IOException e) {
       System.err.println("muster: cannot remove " + scratch.root() + ": " + e);
     }
