@@ -264,9 +264,9 @@ class SavedFilesTest {
     final long last = numbers("steps.log").getLast();
     finish();
     var small = named(name, 1, kind + " --nnodes 1 --nproc-per-node 1");
-    small.awaitEvent("generation.restricted");
-    ProcessTable.signal(small.pid(), "TERM");
-    small.awaitExit();
+    assertThat(small.awaitExit()).as(small.output()).isEqualTo(2);
+    assertThat(small.output())
+        .contains("only at a world size of 2", "this start allows 1", "The saved state is kept");
     assertSucceeds(named(name, 2, kind + " --nnodes 1 --nproc-per-node 2"));
     assertThat(numbers("starts.log")).containsExactly(0L, last);
   }
