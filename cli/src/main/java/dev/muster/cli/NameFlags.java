@@ -19,8 +19,7 @@ final class NameFlags {
 
   /** Without {@code --name}, a line with one of these flags ignores the scheduler. */
   private static final List<String> SELF_CONTAINED =
-      List.of(
-          "--standalone", "--master-addr", "--rdzv-endpoint", "--listen", "--run-dir", "--auto");
+      List.of("--standalone", "--master-addr", "--rdzv-endpoint", "--listen", "--run-dir");
 
   @Option(
       names = "--name",

@@ -25,6 +25,13 @@ class PodAllocationTest {
   }
 
   @Test
+  void givenAutopilot_thenTheNodesOfPodsAndOfSrunAreStillOneRun() {
+    var task = Map.of("SLURM_JOB_ID", "7", "SLURM_STEP_ID", "0", "SLURM_STEP_NUM_NODES", "2");
+    assertThat(named(task, "run --auto true").map(NameFlags.Named::name)).contains("slurm-7-0");
+    assertThat(named(POD, "run --auto --nnodes=2 --checkpoints=/c true")).isPresent();
+  }
+
+  @Test
   void givenSweepOrOwnRendezvous_thenTheLineMeansTheSameAsElsewhere() {
     assertThat(named(POD, "run --checkpoints=/c/12 true")).isEmpty();
     assertThat(named(POD, "run --nnodes=2 --checkpoints=/c --rdzv-endpoint=a true")).isEmpty();
