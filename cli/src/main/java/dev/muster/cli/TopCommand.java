@@ -58,6 +58,9 @@ final class TopCommand implements Callable<Integer> {
     if (showsEnd(found)) {
       return ExitCodes.SUCCESS;
     }
+    if (!once && !AlternateScreen.isAvailable()) {
+      throw UserError.usage("muster top needs a terminal; add --once to print to a file or a pipe");
+    }
     var client = new ConsoleClient(new LeaderConsole(found, found.requireConsole()));
     try {
       if (once) {

@@ -60,6 +60,12 @@ class ConsoleCommandTest {
   }
 
   @Test
+  void givenNoTerminal_whenWatched_thenTheMasterIsNotBlamed() {
+    assertThat(execute("top", folder.root().toString())).isEqualTo(2);
+    assertThat(err.toString()).contains("needs a terminal", "--once").doesNotContain("master");
+  }
+
+  @Test
   void givenNoLivingMaster_whenWatched_thenThatIsSaid() {
     assertThat(execute("top", "--once", folder.root().toString())).isEqualTo(1);
     assertThat(err.toString()).contains("the run has no master yet");

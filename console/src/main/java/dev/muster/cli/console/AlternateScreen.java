@@ -39,15 +39,13 @@ public final class AlternateScreen implements AutoCloseable {
             + Curses.tputs(terminal.getStringCapability(Capability.exit_ca_mode));
   }
 
-  /**
-   * Takes the terminal.
-   *
-   * @throws IOException there is no terminal
-   */
+  /** Returns whether this process has a terminal. */
+  public static boolean isAvailable() {
+    return System.console() != null && System.console().isTerminal();
+  }
+
+  /** Takes the terminal, which must be {@linkplain #isAvailable available}. */
   public static AlternateScreen open() throws IOException {
-    if (System.console() == null || !System.console().isTerminal()) {
-      throw new IOException("no terminal; muster top --once prints to anything");
-    }
     var terminal =
         TerminalBuilder.builder()
             .provider(TerminalBuilder.PROP_PROVIDER_FFM)
