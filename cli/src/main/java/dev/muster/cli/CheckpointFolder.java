@@ -120,7 +120,7 @@ record CheckpointFolder(String place, CheckpointStorage storage, Optional<RunFol
         .filter(folder -> Files.exists(folder.job()))
         .max(Comparator.comparingLong(folder -> folder.job().toFile().lastModified()))
         .map(folder -> JobFile.started(folder).spec().checkpoint())
-        .map(settings -> new Retention(settings.keepLast(), settings.keepEvery()));
+        .map(settings -> new Retention(settings.retained(), settings.keepEvery()));
   }
 
   /**

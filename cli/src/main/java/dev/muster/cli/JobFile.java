@@ -175,6 +175,33 @@ record JobFile(Settings settings, boolean shipped) {
     }
   }
 
+  /** A stored job may have the default of {@code keep-last} as a number, where this has auto. */
+  JobFile withKeepLastOf(JobSpec stored) {
+    var own = spec().checkpoint();
+    if (own.retained() != stored.checkpoint().keepLast()) {
+      return this;
+    }
+    var checkpoint =
+        new JobSpec.Checkpoint(
+            own.memoryEvery(),
+            own.copies(),
+            own.copyNs(),
+            own.persistNs(),
+            own.retained(),
+            own.keepEvery(),
+            own.folder(),
+            own.transport());
+    return new JobFile(
+        new Settings(
+            spec().with(checkpoint),
+            settings.master(),
+            settings.agents(),
+            settings.elsewhere(),
+            settings.apart(),
+            settings.ranksPerAgent()),
+        shipped);
+  }
+
   JobSpec spec() {
     return settings.job();
   }

@@ -211,8 +211,11 @@ final class MasterCommand implements Callable<Integer> {
             "muster.job.max-restarts", restarts == JobSpec.AUTO_RESTARTS ? "auto" : "" + restarts);
     var typed = new LinkedHashMap<>(kept);
     typed.putAll(overrides);
-    return MeshSetting.asIn(run.spec(), job(kept)).text().equals(run.text())
-        || MeshSetting.asIn(run.spec(), JobFile.of(config, typed)).text().equals(run.text());
+    return isSame(job(kept), run) || isSame(JobFile.of(config, typed), run);
+  }
+
+  private static boolean isSame(JobFile line, JobFile run) {
+    return MeshSetting.asIn(run.spec(), line).withKeepLastOf(run.spec()).text().equals(run.text());
   }
 
   /** Scripts have what they need; agents know what is particular to their hosts. */

@@ -78,7 +78,7 @@ final class Resizing {
   static boolean describes(JobFile line, RunFolder run) {
     var started = JobFile.started(run);
     var size = started.spec();
-    var job = MeshSetting.asIn(size, line).spec();
+    var job = MeshSetting.asIn(size, line).withKeepLastOf(size).spec();
     return job.resized(size.workers(), size.minWorkers(), size.spares()).equals(size)
         && line.settings().master().equals(started.settings().master());
   }

@@ -95,6 +95,15 @@ class MeshSettingTest {
     assertThat(MeshSetting.same(typed, MeshSetting.stored(typed, 4))).isTrue();
   }
 
+  @Test
+  void givenStoredRunWithTheFormerDefaultOfKeepLast_thenItsLineStillDescribesIt() throws Exception {
+    var line = job(line());
+    assertThat(Resizing.describes(line, stored(job(line("-Dmuster.checkpoint.keep-last=3")))))
+        .isTrue();
+    assertThat(Resizing.describes(line, stored(job(line("-Dmuster.checkpoint.keep-last=4")))))
+        .isFalse();
+  }
+
   @ParameterizedTest
   @ValueSource(strings = {"dp,tp=2", "dp,TP=2", "dp,seq=2", "tensor_parallel_size=2,dp"})
   void givenAStoredRun_whenItsLineIsRepeated_thenItKeepsItsMesh(String mesh) throws Exception {

@@ -258,7 +258,7 @@ final class Shards {
   }
 
   static Retention retention(JobSpec.Checkpoint settings) {
-    return new Retention(settings.keepLast(), settings.keepEvery());
+    return new Retention(settings.retained(), settings.keepEvery());
   }
 
   private static IOException gone(SnapshotPoint point) {

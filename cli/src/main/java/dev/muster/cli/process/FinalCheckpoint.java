@@ -26,7 +26,6 @@ import java.time.Instant;
  * checkpoint is the only one that stays, unless the user has asked for more.
  */
 final class FinalCheckpoint {
-  private static final int DEFAULT_KEEP_LAST = 3;
   static final String LOGGER_NOTES = ".muster-loggers"; // as in muster._loggers.process
 
   private final RunFolder folder;
@@ -44,10 +43,13 @@ final class FinalCheckpoint {
   /** Returns the verified result, after deleting the files that a successful run does not need. */
   Result conclude(Result written) throws IOException {
     var result = verify(written);
-    if (result.state() == RunState.SUCCEEDED && folder.isDefaultForCheckpoints(settings.folder())) {
+    if (result.state() == RunState.SUCCEEDED) {
       deleteLoggerNotes();
+      boolean isDefault =
+          settings.keepLast() == JobSpec.Checkpoint.AUTO
+              && folder.isDefaultForCheckpoints(settings.folder());
       // A result in doubt may have to be rewound.
-      if (settings.keepLast() == DEFAULT_KEEP_LAST && result.inDoubt().isEmpty()) {
+      if (isDefault && result.inDoubt().isEmpty()) {
         deleteOlderCheckpoints(result.checkpointStep());
       }
     }
@@ -58,7 +60,9 @@ final class FinalCheckpoint {
   private void deleteLoggerNotes() {
     try {
       LeftoverSnapshots.delete(folder.root().resolve(LOGGER_NOTES), _ -> true);
-      LeftoverSnapshots.delete(Path.of(place, LOGGER_NOTES), _ -> true);
+      if (!Storages.remote(place)) {
+        LeftoverSnapshots.delete(Path.of(place, LOGGER_NOTES), _ -> true);
+      }
     } catch (IOException | UncheckedIOException undeletable) {
       // That costs space, not the result.
     }

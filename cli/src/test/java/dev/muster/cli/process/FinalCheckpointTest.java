@@ -31,14 +31,16 @@ class FinalCheckpointTest {
     return new JobSpec.Checkpoint(1, 1, 0, 1, keepLast, keepEvery, place, BulkCarrier.AUTO);
   }
 
+  /** A keepLast of -1 is {@code auto}, the default. */
   @ParameterizedTest
   @CsvSource({
-    "run, run/checkpoints, SUCCEEDED, 3, 0, 9",
-    "run/nodes/a/run, run/checkpoints, SUCCEEDED, 3, 0, 9",
-    "run, run/checkpoints, SUCCEEDED, 3, 4, 4 9",
+    "run, run/checkpoints, SUCCEEDED, -1, 0, 9",
+    "run/nodes/a/run, run/checkpoints, SUCCEEDED, -1, 0, 9",
+    "run, run/checkpoints, SUCCEEDED, -1, 4, 4 9",
+    "run, run/checkpoints, SUCCEEDED, 3, 0, 4 6 9 11",
     "run, run/checkpoints, SUCCEEDED, 5, 0, 4 6 9 11",
-    "run, run/checkpoints, CANCELLED, 3, 0, 4 6 9 11",
-    "run, checkpoints, SUCCEEDED, 3, 0, 4 6 9 11",
+    "run, run/checkpoints, CANCELLED, -1, 0, 4 6 9 11",
+    "run, checkpoints, SUCCEEDED, -1, 0, 4 6 9 11",
   })
   void givenSeveralCheckpoints_whenRunEnds_thenOnlyThoseThatSomebodyMayWantStay(
       String run, String place, RunState state, int keepLast, long keepEvery, String left)
@@ -72,6 +74,18 @@ class FinalCheckpointTest {
     new FinalCheckpoint(new RunFolder(root), settings("", 3, 0), true).conclude(result);
 
     assertThat(Files.exists(notes.getParent())).isEqualTo(stay);
+  }
+
+  @Test
+  void givenNotesOfLoggersInNamedLocation_whenRunSucceeds_thenTheyAreDeleted() throws IOException {
+    var place = root.resolve("saved");
+    var notes = Files.createDirectories(place.resolve(".muster-loggers/run"));
+    Files.writeString(notes.resolve("0-values"), "[]");
+
+    new FinalCheckpoint(new RunFolder(root.resolve("run")), settings("" + place, 3, 0), false)
+        .conclude(RESULT);
+
+    assertThat(place).isEmptyDirectory();
   }
 
   @ParameterizedTest

@@ -176,7 +176,8 @@ public record JobSpec(
    * @param copies of each snapshot in the memory of different nodes, the own one included; 1: no
    *     others
    * @param copyNs between two rounds of copies to peers; 0: none; {@link #AUTO}
-   * @param keepLast how many of the newest stay on storage, at least 1
+   * @param keepLast how many of the newest stay on storage, at least 1; {@link #AUTO}: three, and
+   *     one after a success in the default location
    * @param keepEvery checkpoints whose step is a multiple of it stay as well; 0: none
    * @param folder of the storage; empty: in the run folder
    * @param transport what carries snapshots between hosts
@@ -190,10 +191,14 @@ public record JobSpec(
       long keepEvery,
       String folder,
       BulkCarrier transport) {
-    /** In the place of an interval: the master chooses it from cost and failures it has seen. */
+    /**
+     * The user has not set the value. The master chooses such an interval from its measurements.
+     */
     public static final int AUTO = -1;
 
     public static final Checkpoint OFF = new Checkpoint(0, 1, 0, 0, 1, 0, "", BulkCarrier.AUTO);
+
+    private static final int RETAINED_BY_DEFAULT = 3;
 
     /** Journals of earlier versions have no transport. */
     public Checkpoint {
@@ -208,6 +213,11 @@ public record JobSpec(
     /** Whether snapshots go on to storage. */
     public boolean persists() {
       return saves() && persistNs != 0;
+    }
+
+    /** Returns how many of the newest checkpoints stay on storage until the run has succeeded. */
+    public int retained() {
+      return keepLast == AUTO ? RETAINED_BY_DEFAULT : keepLast;
     }
 
     /** Whether snapshots are copied to peers. */

@@ -72,7 +72,7 @@ final class JobSpecWriter {
     line(Keys.COPIES, checkpoint.copies());
     line(Keys.COPY, Units.interval(checkpoint.copyNs()));
     line(Keys.PERSIST, Units.interval(checkpoint.persistNs()));
-    line(Keys.KEEP_LAST, checkpoint.keepLast());
+    line(Keys.KEEP_LAST, Units.steps(checkpoint.keepLast()));
     line(Keys.KEEP_EVERY, checkpoint.keepEvery());
     line(Keys.CHECKPOINTS, ConfigUtil.quoteString(checkpoint.folder()));
     line(Keys.TRANSPORT, checkpoint.transport().word());

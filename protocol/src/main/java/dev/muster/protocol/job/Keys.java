@@ -65,7 +65,9 @@ final class Keys {
   static final Key<Long> COPY = Parsers.interval("muster.checkpoint.copy", MONTH);
   static final Key<Long> PERSIST = Parsers.interval("muster.checkpoint.persist", MONTH);
   static final Key<Integer> KEEP_LAST =
-      Parsers.count("muster.checkpoint.keep-last", 1, Integer.MAX_VALUE);
+      Parsers.orAuto(
+          Parsers.count("muster.checkpoint.keep-last", 1, Integer.MAX_VALUE),
+          JobSpec.Checkpoint.AUTO);
   static final Key<Long> KEEP_EVERY =
       Parsers.whole("muster.checkpoint.keep-every", 0, Long.MAX_VALUE);
   static final Key<String> CHECKPOINTS = Parsers.path("muster.checkpoint.folder");

@@ -88,7 +88,7 @@ public final class Parsers {
     return or(Units.OPEN, JobSpec.OPEN_END, whole(path, min, Long.MAX_VALUE));
   }
 
-  private static <T> Key<T> orAuto(Key<T> key, T auto) {
+  static <T> Key<T> orAuto(Key<T> key, T auto) {
     return or(Units.AUTO, auto, key);
   }
 

@@ -48,7 +48,7 @@ class JobSpecReaderTest {
                     2,
                     JobSpec.Checkpoint.AUTO,
                     JobSpec.Checkpoint.AUTO,
-                    3,
+                    JobSpec.Checkpoint.AUTO,
                     0,
                     "",
                     BulkCarrier.AUTO),

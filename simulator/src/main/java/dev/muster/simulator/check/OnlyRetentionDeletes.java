@@ -23,7 +23,7 @@ final class OnlyRetentionDeletes extends Invariant {
             .toList();
     boolean staysForGood = settings.keepEvery() > 0 && gone.step() % settings.keepEvery() == 0;
     if (staysForGood
-        || successors.size() < settings.keepLast()
+        || successors.size() < settings.retained()
         || successors.stream().allMatch(Checkpoint::damaged)) {
       violated(
           nowNs,

@@ -111,7 +111,7 @@ public final class SharedStorage {
     }
     var entries = all().stream().map(each -> new Catalog.Entry(each.step, 0, 0, true)).toList();
     var intact = all().stream().filter(each -> !each.damaged).mapToLong(Checkpoint::step);
-    new Retention(settings.keepLast(), settings.keepEvery())
+    new Retention(settings.retained(), settings.keepEvery())
         .decide(entries, intact.max().orElse(Retention.NONE_VALID), 0).stream()
             .filter(decision -> !decision.keep())
             .forEach(decision -> steps.remove(decision.step()));

@@ -96,7 +96,7 @@ public final class DrillWriter {
                 settings.copies(),
                 interval(settings.copyNs()),
                 interval(settings.persistNs()),
-                settings.keepLast(),
+                settings.retained(),
                 settings.keepEvery(),
                 saving.sharded(),
                 saving.inPlace(),

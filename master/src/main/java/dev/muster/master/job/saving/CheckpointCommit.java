@@ -255,7 +255,7 @@ public final class CheckpointCommit implements Rounds.Port {
     }
     if (message.problem().isEmpty()) {
       ledger.stored(new Point(message.step(), message.generation()));
-      ledger.retain(settings().keepLast(), settings().keepEvery());
+      ledger.retain(settings().retained(), settings().keepEvery());
       storages.committed(job.group(), new Point(message.step(), message.generation()), ledger);
       String took = awaited ? ", %.1f s after it was requested".formatted(rounds.end(fx)) : "";
       fx.note(
