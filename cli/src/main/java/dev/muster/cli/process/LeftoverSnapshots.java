@@ -71,6 +71,20 @@ public final class LeftoverSnapshots {
     return lines;
   }
 
+  /** Returns a line for each folder in which snapshots still take this host's memory. */
+  static List<String> inMemory(RunFolder folder) throws IOException {
+    var lines = new ArrayList<String>();
+    for (var shared : folder.sharedOfAllHosts()) {
+      if (ofNodes(shared).stream().anyMatch(LeftoverSnapshots::hasSnapshots)) {
+        lines.add(
+            "snapshots stay in this host's memory: folder=%s; resume the run here to use them, or"
+                    .formatted(shared)
+                + " delete that folder to free the memory");
+      }
+    }
+    return lines;
+  }
+
   /** Removes the run's files in shared memory; its snapshots only if asked to. */
   static void freeSharedMemory(RunFolder folder, boolean snapshots) throws IOException {
     for (var shared : folder.sharedOfAllHosts()) {
@@ -83,8 +97,12 @@ public final class LeftoverSnapshots {
     if (!path.endsWith(SnapshotPlaces.OWNER)) {
       return path.toString().endsWith(SnapshotPlaces.SUFFIX);
     }
-    var marked = path.getParent().toFile().list((_, name) -> name.endsWith(SnapshotPlaces.SUFFIX));
-    return marked != null && marked.length > 0;
+    return hasSnapshots(path.getParent());
+  }
+
+  private static boolean hasSnapshots(Path folder) {
+    var snapshots = folder.toFile().list((_, name) -> name.endsWith(SnapshotPlaces.SUFFIX));
+    return snapshots != null && snapshots.length > 0;
   }
 
   /** Deletes the paths that the predicate chooses in a folder's tree, which need not exist. */

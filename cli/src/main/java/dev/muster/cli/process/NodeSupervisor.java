@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 
 /**
  * The command of one node of a run, from its arrival to its exit code. It keeps the processes that
@@ -238,6 +239,10 @@ public final class NodeSupervisor {
     var lines = parting == null ? ending.lines() : place.farewell(parting, processes, kept);
     if (ending.outcome() != null) {
       lines = LeftoverSnapshots.addTo(lines, kept, ending.outcome().result(), place.folder());
+    }
+    if (parting == Parting.KILLED || parting == Parting.LEFT) {
+      var inMemory = LeftoverSnapshots.inMemory(place.folder());
+      lines = Stream.concat(lines.stream(), inMemory.stream()).toList();
     }
     if (!lines.isEmpty()) {
       ContainerProcess.reportEnd(String.join("\n", lines));

@@ -28,9 +28,14 @@ class LeftoverSnapshotsTest {
 
       assertThat(staying).allMatch(Files::exists);
       assertThat(empty).doesNotExist();
+      assertThat(LeftoverSnapshots.inMemory(folder))
+          .singleElement()
+          .asString()
+          .contains("folder=" + folder.shared());
     } finally {
       LeftoverSnapshots.freeSharedMemory(folder, true);
     }
     assertThat(folder.shared()).doesNotExist();
+    assertThat(LeftoverSnapshots.inMemory(folder)).isEmpty();
   }
 }
