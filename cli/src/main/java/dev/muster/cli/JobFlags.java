@@ -107,8 +107,8 @@ final class JobFlags {
       names = "--spares",
       paramLabel = "N",
       description =
-          "Number of warm spare workers, per node with --nnodes. Default: 1, or 0 for your own"
-              + " command.")
+          "Number of warm spare workers, per node with --nnodes. Default: 1 with --elastic or a"
+              + " built-in model, otherwise 0.")
   private Integer spares;
 
   @Option(

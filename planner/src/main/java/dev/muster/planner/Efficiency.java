@@ -35,7 +35,7 @@ public record Efficiency(
     LayerFactors layers,
     Optional<GpuGeneration> generation) {
 
-  /** Fitted on half of the measured steps that docs/guides/planner.md names. */
+  /** Fitted on published steps; see the section "Planner" of benchmarks/README.md. */
   public static final Efficiency A100 =
       new Efficiency(
           0.792,

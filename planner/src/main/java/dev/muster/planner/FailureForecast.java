@@ -21,7 +21,7 @@ public record FailureForecast(
   private static final double DAY = 86_400;
   private static final double REPAIR = DAY;
 
-  /** The worst of 20 hosts that lost their power, see docs/guides/multi-node.md. */
+  /** Seconds until a lost host is noticed: a cautious bound, see docs/reference/failures.md. */
   private static final double NOTICED = 2.4;
 
   /** Groups of more than 10,000 GPUs take up to 30 s to connect (MegaScale, 2024). */

@@ -41,7 +41,7 @@ final class CheckReport {
               text -> lines.add("\n## " + String.join(" ", command) + "\n" + text.stripTrailing()));
     }
     if (!runOutput.isEmpty()) {
-      lines.add("\n## trial\n" + runOutput.stripTrailing());
+      lines.add("\n## output of the run\n" + runOutput.stripTrailing());
     }
     return lines;
   }
