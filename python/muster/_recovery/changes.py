@@ -12,6 +12,7 @@ from .run_note import RunNote
 
 ACCEPTS = "restart/accept-changes"  # as in the Java class JobInputs
 BRANCHED = "restart/job-branched"  # as in the Java class Branch
+REWOUND = "restart/rewound"  # as in the Java class FolderRewind
 CHANGED = "changed"  # as in the Java class Anomaly
 
 
@@ -31,11 +32,16 @@ def are_accepted() -> bool:
 
 def is_of_another_run(step: int) -> bool:
     """Returns whether the state of this step is the copy with which `--from` has begun the run."""
+    return names_step(BRANCHED, step)
+
+
+def names_step(choice: str, step: int) -> bool:
+    """Returns whether the user has chosen this step to continue from. The choice is BRANCHED or REWOUND."""
     with contextlib.suppress(OSError, ValueError):
-        return int(_file(BRANCHED).read_text()) == step
+        return int(_file(choice).read_text()) == step
     return False
 
 
-def branch_has_trained() -> RunNote:
-    """Returns the note that exists once the run has loaded that copy."""
-    return RunNote(_file(f"{BRANCHED}-and-trained"))
+def has_trained_since(choice: str) -> RunNote:
+    """Returns the note that exists once the run has loaded the state that the user has chosen."""
+    return RunNote(_file(f"{choice}-and-trained"))

@@ -17,6 +17,16 @@ from .._state.notes import Notes
 from ..run import Run
 
 HAS_TRAINED = "has trained"  # the subject of a note that ends with the `muster run` of this host
+_REFUSALS = {
+    changes.BRANCHED: (
+        "the run is to begin after step {step}, but the script has found a later checkpoint of its own, which may be that of"
+        " the run in --from. Nothing was changed; give the script another output folder, and repeat the command"
+    ),
+    changes.REWOUND: (
+        "the run was rewound to step {step}, but the script has found a later checkpoint of its own. Nothing was changed;"
+        " move the script's checkpoints after that step away, and repeat the command"
+    ),
+}
 
 
 def host_notes() -> Notes:
@@ -44,24 +54,21 @@ def decide(choice: Choice, saves: OwnSaves, facts: Facts, number: int) -> Decisi
             noted = [*facts.signs, *signs(has_trained=has_trained, accepts_changes=accepts)]
             facts = facts._replace(first_own_step=saves.first_step or 0, saved_own_steps=saves.newest_steps, signs=noted)
     if facts.step:
-        _require_own_folder(facts, number)
+        _require_chosen_step(facts, number)
     decision = choice.decide(facts, number)
     if accepts:
         saves.accept()
     return decision
 
 
-def _require_own_folder(facts: Facts, number: int) -> None:
-    """A run that `--from` has begun must not follow the other run's own checkpoints, which the script would also overwrite."""
-    is_branch, note = number == 0 and changes.is_of_another_run(facts.step), changes.branch_has_trained()
-    if gather(is_branch and facts.own_step > facts.step and not note.read())[0]:
-        text = (
-            f"the run is to begin after step {facts.step}, but the script has found a later checkpoint of its own, which may be that of"
-            " the run in --from. Nothing was changed; give the script another output folder, and repeat the command"
-        )
-        ending.refuse(text, facts.step)
-    if is_branch:
-        note.write(b"noted")
+def _require_chosen_step(facts: Facts, number: int) -> None:
+    """A later checkpoint of the script would undo `--from` or a rewind. After `--from`, the script would also overwrite that file."""
+    for choice, refusal in _REFUSALS.items():
+        is_chosen, note = number == 0 and changes.names_step(choice, facts.step), changes.has_trained_since(choice)
+        if gather(is_chosen and facts.own_step > facts.step and not note.read())[0]:
+            ending.refuse(refusal.format(step=facts.step), facts.step)
+        if is_chosen:
+            note.write(b"noted")
 
 
 def prefer_newer_in_place(run: Run, find_own_step: Callable[[], int], counts_from_own: bool = False) -> None:

@@ -64,7 +64,7 @@ final class CheckpointsPruneCommand implements Callable<Integer> {
               ? Deletion.ofRun(folder, run)
               : retention.isPresent()
                   ? Deletion.ofOlder(folder, retention.get())
-                  : Deletion.ofSetAside(folder);
+                  : Deletion.ofSetAside(folder, run);
       deletions.forEach(each -> out.println(each.text()));
       if (deletions.stream().allMatch(each -> each.action() == null)) {
         return ExitCodes.SUCCESS;

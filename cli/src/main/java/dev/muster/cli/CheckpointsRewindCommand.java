@@ -122,7 +122,8 @@ final class CheckpointsRewindCommand implements Callable<Integer> {
     }
     out.printf(
         "the script's own files were not changed: if it has saved checkpoints%s, move them away as"
-            + " well, or it resumes from the newest of them%n",
-        step == 0 ? "" : " after step " + step);
+            + " well%s%n",
+        step == 0 ? "" : " after step " + step,
+        step == 0 ? ", or it resumes from the newest of them" : "");
   }
 }

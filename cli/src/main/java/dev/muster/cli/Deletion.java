@@ -2,11 +2,14 @@ package dev.muster.cli;
 
 import dev.muster.cli.console.CheckpointTable;
 import dev.muster.cli.console.Figures;
+import dev.muster.cli.process.LeftoverSnapshots;
 import dev.muster.state.storage.Catalog;
 import dev.muster.state.storage.Mark;
 import dev.muster.state.storage.Retention;
 import dev.muster.state.storage.SetAside;
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -24,8 +27,23 @@ record Deletion(String text, Action action) {
     void run(Consumer<String> say) throws IOException;
   }
 
-  /** Returns the deletion of the checkpoints that were set aside, and are not marked to keep. */
-  static List<Deletion> ofSetAside(CheckpointFolder folder) throws IOException {
+  /** Returns the deletion of the states that were set aside, and are not marked to keep. */
+  static List<Deletion> ofSetAside(CheckpointFolder folder, Optional<StoppedRun> run)
+      throws IOException {
+    var deletions = new ArrayList<>(ofSetAsideCheckpoints(folder));
+    for (var former : run.isPresent() ? run.get().formerFolders() : List.<Path>of()) {
+      var snapshots = former.resolve("snapshots");
+      if (Files.isDirectory(snapshots)) {
+        deletions.add(
+            new Deletion(
+                "snapshots that were set aside in " + snapshots,
+                _ -> LeftoverSnapshots.delete(snapshots, _ -> true)));
+      }
+    }
+    return deletions;
+  }
+
+  private static List<Deletion> ofSetAsideCheckpoints(CheckpointFolder folder) throws IOException {
     var setAsideCheckpoints = new Catalog(folder.storage()).listSetAside();
     var kept =
         setAsideCheckpoints.stream()

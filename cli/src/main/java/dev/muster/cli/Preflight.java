@@ -9,6 +9,7 @@ import dev.muster.protocol.job.JavaClass;
 import dev.muster.protocol.job.JobSpec;
 import dev.muster.protocol.job.ShellLine;
 import dev.muster.protocol.run.MasterFile;
+import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.state.storage.Storages;
@@ -32,6 +33,14 @@ final class Preflight {
 
   /** The run has its journal; a checkpoint that finds no room takes that of an older one. */
   private static final long RESUMED_BYTES_MIN = 8 * MIB;
+
+  /** A master reports its progress at least every four seconds. */
+  private static final long REPORT_MS = 5_000;
+
+  /** A master whose last report is this old is gone, even if the hosts' clocks differ a little. */
+  private static final long SILENT_MS = 10_000;
+
+  private static final long POLL_MS = 200;
 
   private Preflight() {}
 
@@ -195,6 +204,45 @@ final class Preflight {
               + master.get().pid()
               + "; stop it with "
               + ShellLine.muster("stop", name));
+    }
+  }
+
+  /**
+   * Also refuses a run whose master is on another host, where neither a pid nor, on some file
+   * systems, a lock shows it. If that master has reported recently, waits for its next report.
+   */
+  static void noMasterOnAnyHost(RunFolder folder) throws IOException, InterruptedException {
+    noLivingMaster(folder);
+    var master = RunFiles.read(folder.master(), MasterFile.class).filter(MasterFile::elsewhere);
+    if (master.isPresent() && Files.notExists(folder.result()) && isReporting(folder)) {
+      throw UserError.usage(
+          "the run has a running master on another host: run=%s host=%s; stop it there with %s"
+              .formatted(
+                  RunsDirectory.nameOf(folder),
+                  master.get().host(),
+                  ShellLine.muster("stop", RunsDirectory.nameOf(folder))));
+    }
+  }
+
+  private static boolean isReporting(RunFolder folder) throws IOException, InterruptedException {
+    long reportedMs = reportedMs(folder);
+    long waitMs = Math.min(REPORT_MS, reportedMs + SILENT_MS - System.currentTimeMillis());
+    for (long waitedMs = 0; waitedMs < waitMs; waitedMs += POLL_MS) {
+      Thread.sleep(POLL_MS);
+      if (reportedMs(folder) != reportedMs) {
+        return true;
+      }
+    }
+    return false;
+  }
+
+  private static long reportedMs(RunFolder folder) {
+    try {
+      return RunFiles.read(folder.progress(), Progress.class)
+          .orElse(Progress.NONE)
+          .updatedEpochMillis();
+    } catch (IOException damaged) { // must not keep a run from resuming
+      return 0;
     }
   }
 

@@ -461,7 +461,7 @@ final class RunCommand implements Callable<Integer> {
     var job = Resizing.job(folder, changes);
     var ended = RunFiles.read(folder.result(), Result.class);
     ended.ifPresent(result -> requireMore(folder, result));
-    Preflight.noLivingMaster(folder);
+    Preflight.noMasterOnAnyHost(folder);
     Preflight.diskRoomToResume(folder.root());
     CheckpointTrust.upgrade(folder);
     if (heldArguments != null) {

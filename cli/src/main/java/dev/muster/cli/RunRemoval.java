@@ -1,5 +1,6 @@
 package dev.muster.cli;
 
+import dev.muster.cli.process.FolderRewind;
 import dev.muster.cli.process.LeftoverSnapshots;
 import dev.muster.cli.process.Programs;
 import dev.muster.cli.rendezvous.NamedRewind;
@@ -22,6 +23,7 @@ import java.util.Optional;
 import java.util.TreeSet;
 import java.util.function.Consumer;
 import java.util.stream.Gatherers;
+import java.util.stream.Stream;
 
 /**
  * Removes Muster's files of a run, apart from the checkpoints. A script may write into the run's
@@ -35,7 +37,9 @@ record RunRemoval(CheckpointFolder checkpoints, Optional<StoppedRun> run) {
   private static final String FILES_OF_NAMED_RUN = FILES_OF_ANY_RUN + "|named\\.json";
   private static final String FILES_OF_UNNAMED_RUN =
       FILES_OF_ANY_RUN
-          + "|agents|journal|logs|restart|samples|snapshots|before-rewind-[0-9]+"
+          + "|agents|journal|logs|restart|samples|snapshots|"
+          + FolderRewind.FORMER
+          + "[0-9]+"
           + "|\\.compiler-directives|history\\.jsonl|master\\.log.*"
           + "|authority|secret|masters|run-id|remote-console|(job|resized)\\.conf"
           + "|jmx\\.(json|key|p12)|(console|endpoint|master|master-addresses|predicted"
@@ -118,11 +122,11 @@ record RunRemoval(CheckpointFolder checkpoints, Optional<StoppedRun> run) {
 
   /** Returns a line for the user if the node cannot be reached. */
   private static Optional<String> clearOther(NodeAddress node, RunFolder folder) {
+    var ofNode = folder.root().getParent(); // also has the node's former run folders
     var command =
         ("rm -rf -- %s; [ ! -d %s ] ||"
-                + " find %2$s -mindepth 1 -maxdepth 1 ! -name %s -exec rm -rf {} +")
-            .formatted(
-                ShellLine.quoted("" + folder.shared()), ShellLine.quoted("" + folder.root()), KEPT);
+                + " find %2$s -mindepth 2 -maxdepth 2 ! -name %s -exec rm -rf {} +")
+            .formatted(ShellLine.quoted("" + folder.shared()), ShellLine.quoted("" + ofNode), KEPT);
     var ssh =
         List.of(
             "ssh",
@@ -142,8 +146,9 @@ record RunRemoval(CheckpointFolder checkpoints, Optional<StoppedRun> run) {
   }
 
   private static void clearHome(Path home, Consumer<String> say) throws IOException {
+    var pointer = RunPointer.read(home).orElseThrow();
     var kept =
-        RunPointer.read(home).orElseThrow().nodeFolders(home).stream()
+        Stream.concat(pointer.nodeFolders(home).stream(), pointer.formerNodeFolders(home).stream())
             .map(node -> node.root().resolve(KEPT))
             .filter(Files::exists)
             .toList();

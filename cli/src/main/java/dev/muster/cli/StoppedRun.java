@@ -39,6 +39,9 @@ sealed interface StoppedRun {
   /** Throws a {@link UserError} if the run is running or suspended. */
   void requireStopped() throws IOException, InterruptedException;
 
+  /** Returns the folders on this host to which rewinds have moved the run's files. */
+  List<Path> formerFolders() throws IOException;
+
   /** Returns the file that marks an interrupted rewind. */
   UnfinishedRewind unfinished();
 
@@ -118,8 +121,13 @@ sealed interface StoppedRun {
     }
 
     @Override
-    public void requireStopped() throws IOException {
-      Preflight.noLivingMaster(folder);
+    public List<Path> formerFolders() throws IOException {
+      return FolderRewind.formerFolders(folder);
+    }
+
+    @Override
+    public void requireStopped() throws IOException, InterruptedException {
+      Preflight.noMasterOnAnyHost(folder);
       if (DeletedRun.hasAgent(folder)) {
         throw running(RunsDirectory.nameOf(folder));
       }
@@ -131,7 +139,7 @@ sealed interface StoppedRun {
     }
 
     @Override
-    public List<Long> rewind(Rewind rewind) throws IOException {
+    public List<Long> rewind(Rewind rewind) throws IOException, InterruptedException {
       if (Files.exists(folder.journalOfMasters())) {
         throw UserError.usage(
             "the run has several masters, whose journals on other hosts would bring its later steps"
@@ -180,6 +188,15 @@ sealed interface StoppedRun {
     @Override
     public UnfinishedRewind unfinished() {
       return new UnfinishedRewind(place);
+    }
+
+    @Override
+    public List<Path> formerFolders() throws IOException {
+      if (home == null) {
+        return List.of();
+      }
+      var folders = RunPointer.read(home).orElseThrow().formerNodeFolders(home);
+      return folders.stream().map(RunFolder::root).toList();
     }
 
     @Override

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.collectives.DType;
 import dev.muster.protocol.NodeId;
+import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
@@ -17,10 +18,13 @@ import dev.muster.worker.NamedTensor;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.io.StringWriter;
+import java.io.UncheckedIOException;
 import java.lang.foreign.Arena;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -177,6 +181,93 @@ class CheckpointsRewindCommandTest {
       assertThat(files.filter(file -> Files.isRegularFile(file) && !file.endsWith(".gitignore")))
           .containsExactly(best);
     }
+  }
+
+  /** Returns the folder that a node of the named run {@code llama} had before a rewind. */
+  private Path formerFolder() throws IOException {
+    var home = directory.resolve("llama");
+    var pointer = new RunPointer("llama", "" + run.checkpoints());
+    pointer.write(home);
+    var node = RunFolder.create(pointer.nodeFolder(home, new NodeId("n0")).root());
+    return Files.createDirectory(node.root().resolveSibling("llama.former-1"));
+  }
+
+  private static Path file(Path folder, String path) throws IOException {
+    Files.createDirectories(folder.resolve(path).getParent());
+    return Files.writeString(folder.resolve(path), "content");
+  }
+
+  @Test
+  void givenKeptFileFromBeforeRewind_whenTheRunIsRemoved_thenItStays() throws IOException {
+    var former = formerFolder();
+    var best = file(former, "kept/before-generation-2/best.pt");
+    var log = file(former, "master.log");
+    assertThat(execute("prune", directory.resolve("llama"), "--all", "--yes")).isZero();
+    assertThat(best).exists();
+    assertThat(log).doesNotExist();
+    assertThat("" + said).contains(former.resolve("kept") + " stays");
+  }
+
+  @Test
+  void givenSnapshotsFromBeforeRewindOfNamedRun_whenPruned_thenOnlyTheyAreDeleted()
+      throws IOException {
+    var former = formerFolder();
+    var snapshot = file(former, "snapshots/n0/n0-0.snap");
+    final var staying =
+        List.of(
+            file(former, "kept/best.pt"),
+            file(former.resolveSibling("llama"), "snapshots/n0/n0-0.snap"));
+    assertThat(execute("prune", directory.resolve("llama"))).isZero();
+    assertThat(snapshot).exists();
+    assertThat(execute("prune", directory.resolve("llama"), "--yes")).isZero();
+    assertThat(snapshot).doesNotExist();
+    assertThat(staying).allMatch(Files::exists);
+  }
+
+  @Test
+  void givenSnapshotsFromBeforeRewindOfUnnamedRun_whenPruned_thenTheyAreDeleted()
+      throws IOException {
+    file(run.root(), "snapshots/n0/former.snap");
+    assertThat(execute("rewind", run.root(), "--to=300")).isZero();
+    var newer = file(run.root(), "snapshots/n0/newer.snap");
+    assertThat(execute("prune", run.root(), "--yes")).isZero();
+    try (var files = Files.walk(run.root())) {
+      assertThat(files.filter(file -> ("" + file).endsWith(".snap"))).containsExactly(newer);
+    }
+  }
+
+  @Test
+  void givenSkippedBatches_whenRewound_thenTheNextGenerationSkipsThemToo() throws IOException {
+    var starts = file(run.checkpoints(), ".muster/generations");
+    Files.writeString(starts, "1 0\n2 150 150 9\n");
+    assertThat(execute("rewind", run.root(), "--to=100")).isZero();
+    assertThat(Files.readAllLines(starts).getLast()).isEqualTo("3 100 150 9");
+  }
+
+  @Test
+  void givenMasterOnAnotherHost_whenRewoundOrResumed_thenRefusedWhileItReports() throws Exception {
+    RunFiles.write(run.master(), new MasterFile(1, "other", 1, 1, 0, "another host"));
+    Runnable report =
+        () -> {
+          try {
+            long now = System.currentTimeMillis();
+            RunFiles.write(
+                run.progress(), Progress.NONE.recorded(now, 0, Progress.NONE.standing()));
+          } catch (IOException e) {
+            throw new UncheckedIOException(e);
+          }
+        };
+    report.run();
+    try (var master = Executors.newSingleThreadScheduledExecutor()) {
+      var _ = master.scheduleWithFixedDelay(report, 0, 100, TimeUnit.MILLISECONDS);
+      assertThat(execute("rewind", run.root(), "--to=100")).isEqualTo(2);
+      assertThat("" + said).contains("running master on another host");
+      var resume = MusterCommand.commandLine().setErr(new PrintWriter(said, true));
+      said.getBuffer().setLength(0);
+      assertThat(resume.execute("run", "--resume", "" + run.root())).isEqualTo(2);
+      assertThat("" + said).contains("running master on another host");
+    }
+    assertThat(execute("rewind", run.root(), "--to=100")).isZero();
   }
 
   @Test

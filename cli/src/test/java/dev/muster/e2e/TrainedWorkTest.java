@@ -225,6 +225,27 @@ class TrainedWorkTest {
   }
 
   @ParameterizedTest
+  @RoutineCases(1)
+  @CsvSource({"adam-own, --nnodes=1", "trainer, --elastic"})
+  void givenRewind_whenTheScriptWouldLoadItsLaterCheckpoint_thenTheRunRefuses(
+      String kind, String flag) throws Exception {
+    this.kind = kind;
+    this.flag = flag;
+    int step = stopsAt("9");
+    assertThat(withoutMuster(muster.directory(), 20)).isFalse();
+    var rewind = muster.command(host, "checkpoints", "rewind", "saved", "--to=" + step);
+    assertThat(rewind.awaitExit()).as(rewind.output()).isZero();
+
+    assertThat(assertRefuses(2, "")).contains("rewound to step " + step);
+    Files.deleteIfExists(file("epoch-2.pt"));
+    IntStream.rangeClosed(step + 1, STEPS)
+        .mapToObj(each -> file("out/checkpoint-" + each))
+        .filter(Files::exists)
+        .forEach(Folders::delete);
+    assertContinuesAfter(step, "");
+  }
+
+  @ParameterizedTest
   @RoutineCases({1, 4})
   @CsvSource({
     "trainer, --nnodes=1",

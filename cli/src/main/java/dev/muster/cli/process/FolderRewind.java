@@ -18,6 +18,12 @@ import java.util.Objects;
  * takes the generation from {@code progress.json} and the checkpoints from the storage.
  */
 public final class FolderRewind {
+  /** The prefix of the folders, within the run folder, to which a rewind moves the run's files. */
+  public static final String FORMER = "before-rewind-";
+
+  /** Has the step of the last rewind, as in Python's {@code muster._recovery.changes}. */
+  static final String NOTE = "restart/rewound";
+
   private FolderRewind() {}
 
   /** Rewinds a stopped run, and returns the steps that were set aside. */
@@ -28,7 +34,7 @@ public final class FolderRewind {
     final var steps =
         rewind.apply(generation, Objects.requireNonNullElse(progress.inDoubt(), List.of()));
     DeletedRun.removeSharedMemory(folder);
-    var former = Files.createTempDirectory(folder.root(), "before-rewind-");
+    var former = Files.createTempDirectory(folder.root(), FORMER);
     var root = folder.root();
     for (var path :
         List.of(
@@ -46,6 +52,7 @@ public final class FolderRewind {
       }
     }
     RunFolder.complete(root);
+    RunFiles.writeText(root.resolve(NOTE), "" + rewind.step());
     RunFiles.writeText(folder.samplesIncomplete(), "");
     var fields = RunFiles.read(folder.progress(), ObjectNode.class).orElseThrow();
     fields.put("generation", generation).put("step", rewind.step());
@@ -53,6 +60,13 @@ public final class FolderRewind {
     fields.putArray("inDoubt");
     RunFiles.write(folder.progress(), fields);
     return steps;
+  }
+
+  /** Returns the folders to which rewinds have moved the run's files. */
+  public static List<Path> formerFolders(RunFolder folder) throws IOException {
+    try (var paths = Files.list(folder.root())) {
+      return paths.filter(path -> ("" + path.getFileName()).startsWith(FORMER)).sorted().toList();
+    }
   }
 
   private static void move(Path path, Path from, Path to) throws IOException {

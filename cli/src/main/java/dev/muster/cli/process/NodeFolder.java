@@ -6,6 +6,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import dev.muster.cli.FilePrivacy;
 import dev.muster.cli.UserError;
 import dev.muster.cli.rendezvous.RendezvousStore;
+import dev.muster.cli.rendezvous.RunPointer;
 import dev.muster.cli.rendezvous.RunRecord;
 import dev.muster.master.wiring.SignedRevision;
 import dev.muster.protocol.NodeId;
@@ -20,6 +21,7 @@ import dev.muster.protocol.tls.Admissions;
 import dev.muster.protocol.tls.Token;
 import dev.muster.state.storage.Storages;
 import dev.muster.worker.host.DeletedRun;
+import dev.muster.worker.host.Rewind;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -73,9 +75,9 @@ public record NodeFolder(Path home, RunFolder folder, NodeId node, Settings job,
   }
 
   /**
-   * Tells the ranks whether the run is resumed, and {@code --resume-args} when it began. By that
-   * time, a node that joins later knows which of the script's checkpoints are the run's own. Also
-   * writes the note for {@link RendezvousStore#recall}.
+   * Tells the ranks whether the run is resumed or rewound, and {@code --resume-args} when it began.
+   * By that time, a node that joins later knows which of the script's checkpoints are the run's
+   * own. Also writes the note for {@link RendezvousStore#recall}.
    */
   void noteBeginning(RunRecord record, RendezvousStore store) throws IOException {
     RunFiles.writeText(new RunFolder(home).signed(), store.place());
@@ -86,6 +88,11 @@ public record NodeFolder(Path home, RunFolder folder, NodeId node, Settings job,
     RunFiles.writeText(
         notes.resolve("named-run.json"),
         "{\"beganEpochMillis\": %s, \"resumed\": %s}".formatted(began, resumed));
+    var rewound = store.kept(Rewind.DONE);
+    if (rewound.isPresent()) {
+      var step = new String(rewound.get(), US_ASCII);
+      RunFiles.writeText(folder.root().resolve(FolderRewind.NOTE), step);
+    }
   }
 
   private static long began(boolean resumed, RendezvousStore store) throws IOException {
@@ -119,7 +126,7 @@ public record NodeFolder(Path home, RunFolder folder, NodeId node, Settings job,
   private void setAside() throws IOException {
     DeletedRun.removeSharedMemory(folder);
     if (Files.exists(folder.root())) {
-      var name = folder.root().getFileName() + ".former-" + UUID.randomUUID();
+      var name = folder.root().getFileName() + RunPointer.FORMER + UUID.randomUUID();
       Files.move(folder.root(), folder.root().resolveSibling(name));
     }
     RunFolder.create(folder.root());

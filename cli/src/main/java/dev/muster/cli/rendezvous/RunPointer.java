@@ -21,6 +21,9 @@ import java.util.Optional;
  * @param place the checkpoint folder, absolute, or its URI
  */
 public record RunPointer(String name, String place) {
+  /** Follows the run's name in the name of a node's run folder that was set aside. */
+  public static final String FORMER = ".former-";
+
   private static final String FILE = "named.json";
   private static final String NODES = "nodes";
 
@@ -88,6 +91,21 @@ public record RunPointer(String name, String place) {
           .sorted()
           .map(node -> node.resolve(name))
           .filter(Files::isDirectory)
+          .map(RunFolder::new)
+          .toList();
+    }
+  }
+
+  /** Returns the nodes' run folders that were set aside, as after a rewind. */
+  public List<RunFolder> formerNodeFolders(Path folder) throws IOException {
+    var nodes = folder.resolve(NODES);
+    if (!Files.isDirectory(nodes)) {
+      return List.of();
+    }
+    try (var paths = Files.walk(nodes, 2)) {
+      return paths
+          .filter(path -> path.getFileName().toString().startsWith(name + FORMER))
+          .sorted()
           .map(RunFolder::new)
           .toList();
     }

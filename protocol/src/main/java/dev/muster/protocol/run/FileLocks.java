@@ -61,7 +61,7 @@ public final class FileLocks {
       LoggerFactory.getLogger(FileLocks.class)
           .warn(
               "the file system has no locks, so Muster locks on this host only: file={} cause={};"
-                  + " do not use --resume on another host while the run lives",
+                  + " another host cannot tell a suspended run from a stopped one",
               file,
               cause.getMessage());
     }
