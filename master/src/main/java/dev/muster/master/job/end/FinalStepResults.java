@@ -17,7 +17,7 @@ import java.util.List;
  * evaluates, and the checkpoint of the step reaches storage.
  */
 public final class FinalStepResults {
-  /** A longer wait for storage would hold the hosts, which cost more than the last steps. */
+  /** How long a failed job saves. A longer wait would cost more than the last steps. */
   static final long CHECKPOINT_NS = 300_000_000_000L;
 
   private static final String LAST_CHECKPOINT = "last-checkpoint";
@@ -131,22 +131,22 @@ public final class FinalStepResults {
    *
    * @return whether the wait begins with this call
    */
-  boolean awaitCheckpoint(Effects<JobEvent> fx) {
+  boolean awaitCheckpoint(long withinNs, Effects<JobEvent> fx) {
     if (awaitsCheckpoint) {
       return false;
     }
     awaitsCheckpoint = true;
     status.says(Doing.FINISHING, "the last step is being saved to storage", fx);
-    limitCheckpoint(fx);
+    limitCheckpoint(withinNs, fx);
     return true;
   }
 
   /**
    * Starts the timer of the last checkpoint, again after a change of master, which loses timers.
    */
-  void limitCheckpoint(Effects<JobEvent> fx) {
+  void limitCheckpoint(long withinNs, Effects<JobEvent> fx) {
     if (awaitsCheckpoint) {
-      fx.timer(LAST_CHECKPOINT, CHECKPOINT_NS, new JobEvent.LastCheckpointOverdue());
+      fx.timer(LAST_CHECKPOINT, withinNs, new JobEvent.LastCheckpointOverdue());
     }
   }
 

@@ -224,7 +224,7 @@ public final class JobEndDecision {
       end(Outcome.failed(ExitCode.REQUEUE, why), FinalStepResults.CHECKPOINT_NS, fx);
     } else {
       String text = "committed %d steps, without an evaluation: %s";
-      succeeds(text.formatted(state.committedStep(), why), FinalStepResults.CHECKPOINT_NS, fx);
+      succeeds(text.formatted(state.committedStep(), why), persisting.resultWaitNs(), fx);
     }
   }
 
@@ -302,10 +302,7 @@ public final class JobEndDecision {
     blame.clearCause();
     if (plannedExit != null && state.isNewest(plannedExit.generation())) {
       boolean unsaved = state.spec().worker().managed() && persisting.behind();
-      end(
-          Outcome.paused(plannedExit.text()),
-          unsaved ? FinalStepResults.CHECKPOINT_NS : saveNs,
-          fx);
+      end(Outcome.paused(plannedExit.text()), unsaved ? persisting.resultWaitNs() : saveNs, fx);
     } else {
       end(Outcome.succeeded(why), saveNs, fx);
     }
@@ -328,7 +325,7 @@ public final class JobEndDecision {
       return;
     }
     if (persisting.lastAwaited() && !state.restartsAsWhole()) {
-      if (finish.awaitCheckpoint(fx)) {
+      if (finish.awaitCheckpoint(persisting.resultWaitNs(), fx)) {
         persisting.lastBegins(fx);
       }
     } else if (!persisting.ownProblem().isEmpty()) {
@@ -340,23 +337,23 @@ public final class JobEndDecision {
           unseen
               ? "the script ended on all ranks"
               : "committed " + state.committedStep() + " steps",
-          unsaved ? FinalStepResults.CHECKPOINT_NS : SAVES_NOTHING,
+          unsaved ? persisting.resultWaitNs() : SAVES_NOTHING,
           fx);
     }
   }
 
   /** Another master took over while the last step was on its way to storage. */
   public void limitLastCheckpoint(Effects<JobEvent> fx) {
-    finish.limitCheckpoint(fx);
+    finish.limitCheckpoint(persisting.resultWaitNs(), fx);
   }
 
-  /** Ends a finished job whose last checkpoint is overdue. */
+  /**
+   * Ends a finished job whose last checkpoint is overdue. The shutdown turns that into a failure.
+   */
   public void withoutLastCheckpoint(Effects<JobEvent> fx) {
     if (finish.evaluated() && !state.ending()) {
-      completed(
-          "committed %d steps; the last one is not on storage after %d s"
-              .formatted(state.committedStep(), FinalStepResults.CHECKPOINT_NS / 1_000_000_000L),
-          fx);
+      persisting.lastOverdue();
+      completed("committed " + state.committedStep() + " steps", fx);
     }
   }
 

@@ -22,6 +22,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.concurrent.TimeUnit;
 
 /**
  * Brings checkpoints to storage: when all nodes have written their shards of a step, one node
@@ -31,6 +32,12 @@ public final class CheckpointCommit implements Rounds.Port {
   private static final String UNSHARED =
       "the nodes share no checkpoint folder, so snapshots stay in memory, and after a stop only the"
           + " script's own checkpoints remain; pass --checkpoints with a shared folder";
+
+  /** Enough for 200 GB at 56 MB/s. A storage that hangs holds the hosts for as long. */
+  private static final long RESULT_WAIT_NS_MIN = TimeUnit.HOURS.toNanos(1);
+
+  private static final int RESULT_WAIT_FACTOR = 4;
+  private static final String OVERDUE = "overdue";
 
   private final JobView job;
   private final AgentCommands orders;
@@ -283,6 +290,16 @@ public final class CheckpointCommit implements Rounds.Port {
     failed(node, problem); // also if its snapshot is gone: no later step makes up for the last
   }
 
+  /** Returns how long a job that has done its work waits for the checkpoint of its result. */
+  public long resultWaitNs() {
+    return Math.max(RESULT_WAIT_NS_MIN, RESULT_WAIT_FACTOR * rounds.lastRoundNs());
+  }
+
+  /** The job does not wait for its last checkpoint any longer. */
+  public void lastOverdue() {
+    lastProblem = OVERDUE;
+  }
+
   /** A node could not bring its shards of a state to storage, or not even into its memory. */
   public void failed(NodeId node, String why) {
     problem = "node %s: %s".formatted(node, why);
@@ -301,7 +318,7 @@ public final class CheckpointCommit implements Rounds.Port {
 
   /** Whether only the memory of hosts has the newest of the unstored steps. */
   public boolean unstored() {
-    return behind() && !ledger.unstored().isEmpty();
+    return behind() && (lastProblem.equals(OVERDUE) || !ledger.unstored().isEmpty());
   }
 
   /** Returns the newest step that only the memory of hosts has. */
@@ -319,6 +336,12 @@ public final class CheckpointCommit implements Rounds.Port {
    * nothing is lost, or no save was attempted.
    */
   public Optional<String> lost() {
+    if (behind() && lastProblem.equals(OVERDUE)) {
+      return Optional.of(
+          ("the result is not on storage: step %d was not written within %d min, and stays in the"
+                  + " memory of its hosts: check the storage, then --resume saves it")
+              .formatted(job.committedStep(), TimeUnit.NANOSECONDS.toMinutes(resultWaitNs())));
+    }
     var unstored = ledger.unstored();
     if (!behind() || problem.isEmpty() && unstored.isEmpty()) {
       return Optional.empty();

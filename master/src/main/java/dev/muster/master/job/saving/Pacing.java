@@ -67,6 +67,11 @@ final class Pacing {
     start(fx);
   }
 
+  /** Returns how long the newest measured round took; 0 before the first. */
+  long lastRoundNs() {
+    return costs.lastNs();
+  }
+
   /** Until the next round, from the beginning of the former; noted when it is another one. */
   long chosenNs(Effects<JobEvent> fx) {
     var failures = risk.rate(tier, fx.nowNs());

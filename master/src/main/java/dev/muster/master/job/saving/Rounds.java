@@ -279,6 +279,10 @@ public final class Rounds {
         : OptionalLong.of(round.step);
   }
 
+  long lastRoundNs() {
+    return pacing.lastRoundNs();
+  }
+
   /** The step that is on its way. */
   public OptionalLong underWay() {
     return round == null ? OptionalLong.empty() : OptionalLong.of(round.step);

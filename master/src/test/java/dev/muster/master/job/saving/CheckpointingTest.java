@@ -411,6 +411,51 @@ class CheckpointingTest {
     assertThat(job.notes()).contains("succeeded: committed 1000 steps");
   }
 
+  private void bothFinish() {
+    for (var worker : List.of(FIRST, SECOND)) {
+      job.says(
+          worker.node(),
+          new ToMaster.WorkerFinished(worker, generation(), 1_000, 1.5, "00", List.of()));
+    }
+  }
+
+  private void isStored(long step) {
+    written(A, step, "", false);
+    written(B, step, "", false);
+    job.says(A, new ToMaster.CheckpointCommitted(A, generation(), step, ""));
+  }
+
+  @Test
+  void givenSlowStorage_whenTheLastStepTakesHalfAnHour_thenTheJobWaitsAndSucceeds() {
+    bothFinish();
+    job.passes(30 * MINUTE);
+    assertThat(job.shutdowns()).isEmpty();
+
+    isStored(1_000);
+    assertThat(job.notes()).contains("succeeded: committed 1000 steps");
+  }
+
+  @Test
+  void givenSlowStorage_whenAnEarlierCheckpointTookAnHour_thenTheLastStepMayTakeLonger() {
+    job.passes(61 * MINUTE);
+    isStored(ordered());
+    bothFinish();
+    job.passes(90 * MINUTE);
+
+    assertThat(job.shutdowns()).isEmpty();
+  }
+
+  @Test
+  void givenSlowStorage_whenTheLastStepNeverArrives_thenItIsNoSuccess_andMemoryIsKept() {
+    bothFinish();
+    job.passes(62 * MINUTE);
+
+    assertThat(job.result().exitCode()).isEqualTo(ExitCode.REQUEUE);
+    assertThat(job.result().reason()).contains("step 1000 was not written within 60 min");
+    assertThat(job.shutdowns()).hasSize(2).allMatch(ToAgent.Shutdown::keepsSnapshots);
+    assertThat(job.differentInReplay()).isEmpty();
+  }
+
   /** The disk is full from the last step on; what memory holds is tried again and again. */
   private void lastStepHasNoRoom() {
     var first = generation();
