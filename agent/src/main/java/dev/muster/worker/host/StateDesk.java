@@ -61,6 +61,7 @@ final class StateDesk implements AutoCloseable {
   private final Map<WorkerId, String> gpus = new ConcurrentHashMap<>(); // their PCI addresses
   private volatile long resuming; // the newest generation whose ranks have asked for a state
   private final Recalls recalls;
+  private final ShardReports shardReports;
 
   StateDesk(
       Pages pages,
@@ -76,6 +77,7 @@ final class StateDesk implements AutoCloseable {
     this.recalls = new Recalls(pages, checkpoints, bytes -> allocator.choose(bytes, places()));
     this.answers = answers;
     this.sink = sink;
+    this.shardReports = new ShardReports(sink);
   }
 
   ExpectedCopies copies() {
@@ -189,7 +191,9 @@ final class StateDesk implements AutoCloseable {
           // The rank has resumed from a copy, so no save of this process has failed.
           boolean isOfOtherHost = m.generation() < resuming && problem.startsWith(Shards.GONE);
           if (!Boolean.TRUE.equals(m.optional()) && !isOfOtherHost) {
-            sink.accept(new AgentEvent.CheckpointCommitted(m.generation(), m.step(), problem));
+            shardReports.report(
+                name(worker),
+                new AgentEvent.CheckpointCommitted(m.generation(), m.step(), problem));
           }
           answers.accept(
               worker,

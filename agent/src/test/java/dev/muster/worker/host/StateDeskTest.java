@@ -223,6 +223,28 @@ class StateDeskTest {
   }
 
   @Test
+  void givenOneRankCannotStoreItsShard_whenTheOtherCan_thenTheFailureIsTheLastReport()
+      throws Exception {
+    desk.takes(ONE, new FromWorker.Persist(1, 5, null, null, null));
+    assertThat(answer(ToWorker.Persisted.class).problem()).contains(Shards.GONE);
+    keep(OTHER, 5, 1, 2);
+    persist(OTHER, 5);
+    assertThat(lastReport().problem()).contains(Shards.GONE);
+
+    keep(ONE, 5, 0, 2);
+    persist(ONE, 5);
+    assertThat(lastReport()).isEqualTo(new AgentEvent.CheckpointCommitted(1, 5, ""));
+  }
+
+  private AgentEvent.CheckpointCommitted lastReport() {
+    return events.stream()
+        .filter(AgentEvent.CheckpointCommitted.class::isInstance)
+        .map(AgentEvent.CheckpointCommitted.class::cast)
+        .toList()
+        .getLast();
+  }
+
+  @Test
   void givenTwoBuffers_whenTheRankDiesWhileWriting_thenTheSnapshotBeforeIsWhole() throws Exception {
     fill(5, false);
     persist(ONE, 5);
