@@ -37,11 +37,13 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Queue;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -58,6 +60,7 @@ final class Checkpoints implements AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(Checkpoints.class);
 
   private static final long PROGRESS_NS = 100_000_000L;
+  private static final long RECORD_RETRY_S = 2;
 
   /** Folder beside the snapshots in which ranks put files for their framework. */
   private static final String SCRATCH = "files";
@@ -84,6 +87,7 @@ final class Checkpoints implements AutoCloseable {
   private volatile boolean keeps;
   private volatile long expectedBytes; // of the largest snapshot so far
   private volatile boolean recordsStarts;
+  private volatile CompletableFuture<Void> recordsWritten = CompletableFuture.completedFuture(null);
   private volatile boolean committed; // by this agent, since the storage was last found empty
   private volatile String ownerMark; // null: not known
   private volatile JobSpec job; // null before the first launch
@@ -482,11 +486,35 @@ final class Checkpoints implements AutoCloseable {
         && form.meeting() == null // such ranks learn only later from which step they continue
         && form.group().nodes().getFirst().equals(node)
         && job.checkpoint().persists()) {
-      execute(() -> starts.record(form));
+      recordUntilWritten(() -> starts.record(form));
     } else if (order instanceof ToAgent.DiscardStates discard && job.checkpoint().persists()) {
-      execute(() -> starts.record(discard));
+      recordUntilWritten(() -> starts.record(discard));
     } else if (order instanceof ToAgent.RecordDoubts doubts && job.checkpoint().persists()) {
-      execute(() -> starts.record(doubts));
+      recordUntilWritten(() -> starts.record(doubts));
+    }
+  }
+
+  private void recordUntilWritten(Runnable record) {
+    var written = new CompletableFuture<Void>();
+    recordsWritten = written;
+    execute(() -> {
+      record.run();
+      retryRecords(written);
+    });
+  }
+
+  /** The retries for a later record include all earlier records. */
+  private void retryRecords(CompletableFuture<Void> written) {
+    if (starts.isWritten() || written != recordsWritten) {
+      written.complete(null);
+    } else if (!written.isDone()) {
+      Runnable retry =
+          () -> {
+            starts.flush();
+            retryRecords(written);
+          };
+      CompletableFuture.delayedExecutor(RECORD_RETRY_S, TimeUnit.SECONDS)
+          .execute(() -> execute(retry));
     }
   }
 
@@ -589,6 +617,8 @@ final class Checkpoints implements AutoCloseable {
   public void close() {
     peers.close();
     script.close();
+    // A doubt may have arrived just before the end.
+    recordsWritten.completeOnTimeout(null, RECORD_RETRY_S + 1, TimeUnit.SECONDS).join();
     writer.abandon();
     fetcher.shutdownNow();
     pushes.shutdownNow();

@@ -7,9 +7,13 @@ import dev.muster.state.storage.SmallFiles;
 import dev.muster.worker.agent.AgentEvent;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Objects;
+import java.util.Queue;
+import java.util.Set;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -19,8 +23,8 @@ import org.slf4j.LoggerFactory;
 /**
  * A file beside the checkpoints that records at which step each generation began. From it a master
  * without a journal learns which numbers are taken, and which snapshots belong to steps that were
- * rolled back. A second file records why the checkpoints are in doubt, if they are. Used by one
- * thread, which may block.
+ * rolled back. A second file records why the checkpoints are in doubt, if they are. A change that
+ * cannot be written waits for the next {@link #flush}. Used by one thread, which may block.
  */
 final class GenerationStarts {
   private static final Logger LOG = LoggerFactory.getLogger(GenerationStarts.class);
@@ -30,7 +34,14 @@ final class GenerationStarts {
   /** Snapshots of generations before the kept ones are much older than the newest checkpoint. */
   private static final int STARTS_MAX = 1000;
 
+  private interface Change {
+    void write() throws IOException;
+  }
+
   private final Supplier<Stores.Opened> storage;
+  private final Queue<Change> unwrittenStarts = new ArrayDeque<>();
+  private final Set<String> unwrittenDoubts = new LinkedHashSet<>();
+  private boolean isFailing;
 
   GenerationStarts(Supplier<Stores.Opened> storage) {
     this.storage = storage;
@@ -38,6 +49,7 @@ final class GenerationStarts {
 
   /** Adds the starts to a listing. If they cannot be read, the result only names the problem. */
   AgentEvent.CheckpointsListed addTo(AgentEvent.CheckpointsListed listed) {
+    flush();
     try {
       var lines = read();
       var skipped = lines.isEmpty() ? List.<Long>of() : skipped(lines.getLast());
@@ -57,22 +69,65 @@ final class GenerationStarts {
    * first step.
    */
   void record(ToAgent.Form form) {
-    long step = Math.max(form.startStep(), form.restore() == null ? 0 : newestStart());
-    record(new Stored(form.group().generation(), step), form.skipped());
+    add(() -> {
+      long step = Math.max(form.startStep(), form.restore() == null ? 0 : newestStart());
+      writeStart(new Stored(form.group().generation(), step), form.skipped());
+    });
   }
 
   /** Records that the next generation begins at the sound step at the latest. */
   void record(ToAgent.DiscardStates order) {
-    record(new Stored(order.generation().next(), order.soundStep()), null);
+    add(() -> writeStart(new Stored(order.generation().next(), order.soundStep()), null));
   }
 
-  /** Replaces the recorded doubts, each of which becomes a line. */
+  /** Adds the doubts that are not recorded yet, each as a line. All nodes get this command. */
   void record(ToAgent.RecordDoubts order) {
-    var text = order.doubts().stream().map(doubt -> doubt.replaceAll("\\R", " ") + "\n");
+    unwrittenDoubts.addAll(order.doubts().stream().map(d -> d.replaceAll("\\R", " ")).toList());
+    flush();
+  }
+
+  private void add(Change change) {
+    unwrittenStarts.add(change);
+    flush();
+  }
+
+  /** Writes all that is not written yet. */
+  void flush() {
+    boolean hasDoubts = attempt(DOUBTS, this::writeDoubts);
+    boolean hasStarts = attempt(FILE, this::writeStarts);
+    isFailing = !hasDoubts || !hasStarts;
+  }
+
+  boolean isWritten() {
+    return !isFailing;
+  }
+
+  private boolean attempt(String file, Change change) {
     try {
-      write(DOUBTS, text.collect(Collectors.joining()));
+      change.write();
+      return true;
     } catch (IOException | RuntimeException e) {
-      LOG.warn("cannot record that the checkpoints are in doubt: cause={}", "" + e);
+      if (!isFailing) {
+        LOG.warn("cannot write beside the checkpoints, retrying: file={} cause={}", file, "" + e);
+      }
+      return false;
+    }
+  }
+
+  private void writeDoubts() throws IOException {
+    if (!unwrittenDoubts.isEmpty()) {
+      var all = new LinkedHashSet<>(lines(DOUBTS));
+      if (all.addAll(unwrittenDoubts)) {
+        write(DOUBTS, String.join("\n", all) + "\n");
+      }
+      unwrittenDoubts.clear();
+    }
+  }
+
+  private void writeStarts() throws IOException {
+    while (!unwrittenStarts.isEmpty()) {
+      unwrittenStarts.element().write();
+      unwrittenStarts.remove();
     }
   }
 
@@ -81,38 +136,30 @@ final class GenerationStarts {
    *
    * @param skipped null for a start that is only a bound, which keeps the recorded batches
    */
-  private void record(Stored start, List<Long> skipped) {
-    try {
-      var lines = read();
-      var starts = new ArrayList<>(lines.stream().map(GenerationStarts::start).toList());
-      if (!starts.isEmpty() && !replaces(start, skipped == null, starts.getLast())) {
-        return;
-      }
-      starts.removeIf(earlier ->
-          earlier.step() >= start.step() || earlier.generation().equals(start.generation()));
-      starts.add(start);
-      var recorded = lines.isEmpty() ? List.<Long>of() : skipped(lines.getLast());
-      var text =
-          starts.stream()
-                  .skip(Math.max(0, starts.size() - STARTS_MAX))
-                  .map(each -> each.generation().number() + " " + each.step())
-                  .collect(Collectors.joining("\n"))
-              + Objects.requireNonNullElse(skipped, recorded).stream()
-                  .map(n -> " " + n)
-                  .collect(Collectors.joining());
-      write(FILE, text + "\n");
-    } catch (IOException | RuntimeException e) {
-      LOG.warn("cannot record the start of generation {}: cause={}", start.generation(), "" + e);
+  private void writeStart(Stored start, List<Long> skipped) throws IOException {
+    var lines = read();
+    var starts = new ArrayList<>(lines.stream().map(GenerationStarts::start).toList());
+    if (!starts.isEmpty() && !replaces(start, skipped == null, starts.getLast())) {
+      return;
     }
+    starts.removeIf(earlier ->
+        earlier.step() >= start.step() || earlier.generation().equals(start.generation()));
+    starts.add(start);
+    var recorded = lines.isEmpty() ? List.<Long>of() : skipped(lines.getLast());
+    var text =
+        starts.stream()
+                .skip(Math.max(0, starts.size() - STARTS_MAX))
+                .map(each -> each.generation().number() + " " + each.step())
+                .collect(Collectors.joining("\n"))
+            + Objects.requireNonNullElse(skipped, recorded).stream()
+                .map(n -> " " + n)
+                .collect(Collectors.joining());
+    write(FILE, text + "\n");
   }
 
-  private long newestStart() {
-    try {
-      var lines = read();
-      return lines.isEmpty() ? 0 : start(lines.getLast()).step();
-    } catch (IOException | RuntimeException e) {
-      return 0; // the write that follows reports the cause
-    }
+  private long newestStart() throws IOException {
+    var lines = read();
+    return lines.isEmpty() ? 0 : start(lines.getLast()).step();
   }
 
   /** A generation's real start replaces a bound on it, and a bound replaces only a higher step. */

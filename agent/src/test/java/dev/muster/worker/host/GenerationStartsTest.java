@@ -126,4 +126,27 @@ class GenerationStartsTest {
     begins(3, 64);
     assertThat(starts.addTo(LISTED).starts()).containsExactly(at(1, 0), at(2, 40), at(3, 64));
   }
+
+  @Test
+  void givenStorageThatFailsForAWhile_whenItIsBack_thenNothingIsLost() throws IOException {
+    final var obstacle = Files.createFile(place.resolve(".muster"));
+    begins(1, 0);
+    begins(2, 40, 40L, 60L);
+    starts.record(new ToAgent.RecordDoubts(List.of("they differ")));
+    Files.delete(obstacle);
+
+    var listed = starts.addTo(LISTED);
+
+    assertThat(listed.starts()).containsExactly(at(1, 0), at(2, 40));
+    assertThat(listed.skipped()).containsExactly(40L, 60L);
+    assertThat(listed.doubts()).containsExactly("they differ");
+  }
+
+  @Test
+  void givenLateWriterWithFewerDoubts_thenAllDoubtsStay() {
+    starts.record(new ToAgent.RecordDoubts(List.of("first", "second")));
+    starts.record(new ToAgent.RecordDoubts(List.of("first")));
+
+    assertThat(starts.addTo(LISTED).doubts()).containsExactly("first", "second");
+  }
 }

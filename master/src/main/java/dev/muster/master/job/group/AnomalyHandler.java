@@ -203,5 +203,6 @@ public final class AnomalyHandler {
 
   void nodeBack(NodeId node, Effects<JobEvent> fx) {
     strikes.remind(node, fx);
+    log.remind(node, fx);
   }
 }

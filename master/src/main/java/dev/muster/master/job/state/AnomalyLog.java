@@ -2,6 +2,7 @@ package dev.muster.master.job.state;
 
 import dev.muster.master.job.fleet.AgentCommands;
 import dev.muster.master.job.state.WorkerDevices.Device;
+import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.core.Observation;
@@ -132,9 +133,14 @@ public final class AnomalyLog {
     if (doubts.size() < DOUBTS_MAX && !doubts.contains(reason)) {
       doubts.add(reason);
       fx.note("result.in-doubt", "the result is in doubt: " + reason);
-      job.group().nodes().stream()
-          .findFirst()
-          .ifPresent(node -> orders.send(node, new ToAgent.RecordDoubts(doubts()), fx));
+      orders.sendAll(new ToAgent.RecordDoubts(doubts()), fx); // any one node may be lost first
+    }
+  }
+
+  /** Sends the doubts to a node that may have missed them. */
+  public void remind(NodeId node, Effects<JobEvent> fx) {
+    if (!doubts.isEmpty()) {
+      orders.send(node, new ToAgent.RecordDoubts(doubts()), fx);
     }
   }
 

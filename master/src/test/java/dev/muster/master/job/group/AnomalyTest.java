@@ -298,6 +298,17 @@ class AnomalyTest {
   }
 
   @Test
+  void givenDoubt_whenTheNodeMayHaveMissedIt_thenItIsSentAgain() {
+    trains(true, 24);
+    finds(Anomaly.DATA_DIFFERS, 24, 16, 1);
+    var order = job.sent(ToAgent.RecordDoubts.class).getFirst();
+
+    job.registers(new NodeId("b"), 1);
+
+    assertThat(job.sent(ToAgent.RecordDoubts.class)).containsExactly(order, order);
+  }
+
+  @Test
   void givenDifferencesThatMove_whenNoRollbackGetsPastThem_thenRollbacksAreBounded() {
     trains(false, 24);
     inMemory(16);
