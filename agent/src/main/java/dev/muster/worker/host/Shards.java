@@ -254,7 +254,7 @@ final class Shards {
       throws IOException {
     storage.requireOwn();
     return new SpaceReclaimer(
-        storage.get(), step, retention(settings), storage.historyOf(generation, step));
+        storage.get(), step, generation, retention(settings), storage.historyOf(generation, step));
   }
 
   static Retention retention(JobSpec.Checkpoint settings) {

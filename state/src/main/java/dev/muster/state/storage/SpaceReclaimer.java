@@ -31,6 +31,7 @@ public final class SpaceReclaimer {
 
   private final CheckpointStorage storage;
   private final long step;
+  private final long generation;
   private final Retention retention;
   private final History history;
   private final Set<Long> removed = new HashSet<>(); // foreign files may keep their folders
@@ -39,12 +40,14 @@ public final class SpaceReclaimer {
    * Creates a reclaimer for one step.
    *
    * @param step the step that is being written
+   * @param generation the generation that has saved that step
    * @param history of that step
    */
   public SpaceReclaimer(
-      CheckpointStorage storage, long step, Retention retention, History history) {
+      CheckpointStorage storage, long step, long generation, Retention retention, History history) {
     this.storage = storage;
     this.step = step;
+    this.generation = generation;
     this.retention = retention;
     this.history = history;
   }
@@ -100,11 +103,23 @@ public final class SpaceReclaimer {
   private boolean free() throws IOException {
     var catalog = new Catalog(storage);
     for (var entry : catalog.list()) {
-      if (!entry.complete() && entry.step() != step && removed.add(entry.step())) {
+      if (!entry.complete() && isLeftover(entry.step()) && removed.add(entry.step())) {
         catalog.removeUnfinished(entry.step());
         return true;
       }
     }
     return !catalog.prune(retention, history, 1).isEmpty();
+  }
+
+  /** Another node may be writing a later step, unless only earlier generations have files there. */
+  private boolean isLeftover(long unfinished) throws IOException {
+    if (unfinished <= step) {
+      return unfinished < step;
+    }
+    var newest =
+        storage.files(unfinished).stream()
+            .flatMapToLong(file -> StorageNames.generationOf(file.file()).stream())
+            .max();
+    return newest.isPresent() && newest.getAsLong() < generation;
   }
 }

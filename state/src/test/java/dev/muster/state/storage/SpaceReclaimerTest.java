@@ -17,16 +17,20 @@ class SpaceReclaimerTest {
 
   private static final Retention THREE = new Retention(3, 0);
 
-  /** Steps 10 to 40 are checkpoints, 25 and 60 are unfinished, and 50 is being written. */
+  /**
+   * Steps 10 to 40 are checkpoints, and 25 and 60 are leftovers. Step 50 is being written, and
+   * another node of its group is already at step 70.
+   */
   private List<Long> removed(long keepEvery, History history, long... damaged) throws IOException {
     var root = Files.createTempDirectory(directory, "case");
     var storage = new PosixStorage(root);
     for (long step = 10; step <= 40; step += 10) {
       Checkpoints.write(storage, step, 1, 1);
     }
-    for (long step : List.of(25L, 50L, 60L)) {
+    for (long step : List.of(25L, 50L, 70L)) {
       Checkpoints.writeRank(storage, step, 2, 0, 2);
     }
+    Checkpoints.writeRank(storage, 60, 1, 0, 2);
     for (long step : damaged) {
       Files.write(root.resolve("step-" + step + "/shard-0.g1.safetensors"), new byte[1]);
     }
@@ -39,7 +43,7 @@ class SpaceReclaimerTest {
           left.retainAll(now);
           throw new IOException("No space left on device");
         };
-    var room = new SpaceReclaimer(storage, 50, new Retention(4, keepEvery), history);
+    var room = new SpaceReclaimer(storage, 50, 2, new Retention(4, keepEvery), history);
     assertThatThrownBy(() -> room.write(neverFits)).hasMessageContaining("No space");
     return removed;
   }
@@ -65,7 +69,7 @@ class SpaceReclaimerTest {
     }
     Files.createDirectories(directory.resolve("checkpoints/step-35"));
     var tries = new ArrayList<Long>();
-    var room = new SpaceReclaimer(storage, 50, THREE, History.WHOLE);
+    var room = new SpaceReclaimer(storage, 50, 2, THREE, History.WHOLE);
     var left =
         room.write(
             1,
@@ -96,7 +100,7 @@ class SpaceReclaimerTest {
     Checkpoints.write(storage, 10, 1, 1);
     Checkpoints.write(storage, 20, 1, 1);
     assertThatThrownBy(() ->
-            new SpaceReclaimer(storage, 50, THREE, History.WHOLE)
+            new SpaceReclaimer(storage, 50, 2, THREE, History.WHOLE)
                 .write(
                     1,
                     () -> {
