@@ -3,7 +3,11 @@ package dev.muster.master.wiring;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.protocol.NodeId;
 import dev.muster.protocol.message.ToMaster;
+import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
 import java.util.Set;
 
 /** Passes events to the job's core while its master leads. */
@@ -19,6 +23,8 @@ public final class LeaderInbox {
 
   private final Inbox<JobEvent> inbox = new Inbox<>();
   private final Set<NodeId> registered = new HashSet<>();
+  private final Set<NodeId> welcomed = new HashSet<>();
+  private final Map<NodeId, List<Runnable>> waiting = new HashMap<>(); // for their node's welcome
   private Place place; // null until the core has started
 
   LeaderInbox() {}
@@ -36,13 +42,30 @@ public final class LeaderInbox {
   synchronized void received(NodeId node, ToMaster message) {
     if (message instanceof ToMaster.Register) {
       registered.add(node);
+      welcomed.remove(node);
     }
     if (registered.contains(node)) {
       tell(new JobEvent.FromAgent(node, message));
+      if (message instanceof ToMaster.Beat && welcomed.add(node) && waiting.containsKey(node)) {
+        waiting.remove(node).forEach(Runnable::run);
+      }
+    }
+  }
+
+  /**
+   * Runs a task once the node's agent obeys this master, which may be now. An agent refuses
+   * commands before its welcome, and sends heartbeats only after it. The task must not block.
+   */
+  synchronized void whenWelcomed(NodeId node, Runnable task) {
+    if (welcomed.contains(node)) {
+      task.run();
+    } else {
+      waiting.computeIfAbsent(node, _ -> new ArrayList<>()).add(task);
     }
   }
 
   synchronized void lost(NodeId node, String reason) {
+    welcomed.remove(node);
     if (registered.remove(node)) {
       tell(new JobEvent.LinkLost(node, reason));
     }

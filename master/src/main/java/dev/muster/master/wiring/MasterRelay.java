@@ -100,7 +100,7 @@ final class MasterRelay implements Operator, RunReport.Outlet {
         case RESULT -> report.relay(RunJson.value(message, Result.class));
         case STOP -> stop(RunJson.value(message, Stop.class));
         case CHECKPOINT -> answers.checkpoint(text(message));
-        case REPLACE, DRAIN -> act(subject, text(message));
+        case REPLACE, DRAIN -> pass(subject, text(message));
         case OUTPUT_WANTED -> read(RunJson.value(message, Wanted.class));
         case TOKENS -> tokens.decide(message);
         case OUTPUT -> told(RunJson.value(message, Piece.class));
@@ -180,26 +180,28 @@ final class MasterRelay implements Operator, RunReport.Outlet {
     pass(Subject.DRAIN, node.name() + "\n" + reason);
   }
 
+  /** Sends a request to the leader or, if there is none, to the next leader. */
   private void pass(Subject subject, String text) {
-    var to = who.leader();
-    if (who.here() || to.isEmpty()) {
-      act(subject, text);
-    } else {
-      links.say(to, subject, bytes(text));
-    }
+    who.whenKnown(() -> {
+      var inbox = who.leading();
+      if (inbox != null) {
+        act(subject, text, inbox);
+      } else {
+        links.say(who.leader(), subject, bytes(text));
+      }
+    });
   }
 
   /** Replaces a worker or drains a node for an operator, which only the leader can do. */
-  private void act(Subject subject, String text) {
+  private void act(Subject subject, String text, LeaderInbox inbox) {
     var whom = text.substring(0, text.indexOf('\n'));
     var reason = text.substring(whom.length() + 1);
-    if (!who.here()) {
-      LOG.warn("request dropped, this master is not the leader: what={} whom={}", subject, whom);
-    } else if (subject == Subject.REPLACE) {
+    if (subject == Subject.REPLACE) {
       var worker = WorkerId.parse(whom);
       var sentence = "worker %s is replaced: %s".formatted(worker, reason);
       report.observe(new Observation(RecoveryLog.REPLACING, sentence, Map.of("worker", whom)));
-      who.order(worker.node(), new ToAgent.Kill(worker, 0, reason));
+      inbox.whenWelcomed(
+          worker.node(), () -> who.order(worker.node(), new ToAgent.Kill(worker, 0, reason)));
     } else {
       var node = new NodeId(whom);
       who.tellCore(
