@@ -3,6 +3,7 @@ package dev.muster.worker.host;
 import dev.muster.protocol.Generation;
 import dev.muster.protocol.message.ToAgent;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -13,9 +14,10 @@ import java.util.function.Consumer;
  */
 final class CommandAttempts {
   private static final long COPIED_BYTES_MAX = 1L << 30;
+  private static final Duration SEARCH_MAX = Duration.ofSeconds(3);
 
   private final EarlierFiles files =
-      new EarlierFiles(Path.of("").toAbsolutePath(), COPIED_BYTES_MAX);
+      new EarlierFiles(Path.of("").toAbsolutePath(), COPIED_BYTES_MAX, SEARCH_MAX);
   private final Path runFolder;
   private Generation generation = Generation.NONE;
   private Instant began; // null: this node has started no attempt

@@ -30,18 +30,18 @@ import org.slf4j.LoggerFactory;
  * @param working the working folder of the command
  * @param copiedBytesMax the limit for all copies; if too small, a model that is overwritten in
  *     place is lost; if too large, each restart takes longer and fills the disk
+ * @param searchMax the time limit of the search, since the working folder may hold a dataset of
+ *     millions of files
  */
-record EarlierFiles(Path working, long copiedBytesMax) {
+record EarlierFiles(Path working, long copiedBytesMax, Duration searchMax) {
   private static final Logger LOG = LoggerFactory.getLogger(EarlierFiles.class);
-
-  /** The working folder may hold a dataset of millions of files. */
-  private static final Duration SEARCH_MAX = Duration.ofSeconds(3);
 
   private record Written(Path file, long bytes) {}
 
   /** Keeps the files written after {@code since} in the folder {@code kept}; returns a message. */
   Optional<String> keep(Instant since, Path kept) {
-    var files = writtenSince(since);
+    var files = new ArrayList<Written>();
+    final boolean isComplete = search(since, files);
     files.sort(Comparator.comparingLong(Written::bytes));
     long bytes = 0;
     int linked = 0;
@@ -62,6 +62,15 @@ record EarlierFiles(Path working, long copiedBytesMax) {
         failed++;
       }
     }
+    if (!isComplete) {
+      return Optional.of(
+          ("the working folder is too large to search within %d s, so the restarted command may"
+                      + " overwrite the files of its earlier attempt; %d files were found")
+                  .formatted(searchMax.toSeconds(), files.size())
+              + (files.isEmpty()
+                  ? ""
+                  : ", and %d are kept in %s".formatted(files.size() - failed, kept)));
+    }
     return files.isEmpty() ? Optional.empty() : Optional.of(line(kept, linked, failed));
   }
 
@@ -75,17 +84,20 @@ record EarlierFiles(Path working, long copiedBytesMax) {
         + (failed == 0 ? "" : "; %d could not be kept, see the agent's log".formatted(failed));
   }
 
-  /** Searches breadth first, because outputs are seldom as deep as datasets and libraries. */
-  private List<Written> writtenSince(Instant since) {
-    long deadlineNs = System.nanoTime() + SEARCH_MAX.toNanos();
-    var found = new ArrayList<Written>();
+  /**
+   * Searches breadth first, because outputs are seldom as deep as datasets and libraries.
+   *
+   * @return false if the time has run out
+   */
+  private boolean search(Instant since, List<Written> found) {
+    long deadlineNs = System.nanoTime() + searchMax.toNanos();
     var folders = new ArrayDeque<>(List.of(working));
     while (!folders.isEmpty()) {
       try (var entries = Files.newDirectoryStream(folders.remove(), EarlierFiles::mayBeOutput)) {
         for (Path entry : entries) {
           if (System.nanoTime() - deadlineNs > 0) {
             LOG.warn("the search for the earlier attempt's files ends early, at {}", entry);
-            return found;
+            return false;
           }
           var attributes = Files.readAttributes(entry, BasicFileAttributes.class, NOFOLLOW_LINKS);
           // A folder with a job.conf is a run folder.
@@ -101,7 +113,7 @@ record EarlierFiles(Path working, long copiedBytesMax) {
         LOG.info("a folder is not searched for the earlier attempt's files: {}", e.toString());
       }
     }
-    return found;
+    return true;
   }
 
   private static boolean mayBeOutput(Path entry) {
