@@ -104,7 +104,12 @@ final class Branch {
                 .formatted(step, source.place(), e.getMessage()));
       }
     }
-    new Rewind(run.place(), step, Optional.empty()).inherit(source.place());
+    if (!new Rewind(run.place(), step, Optional.empty()).inherit(source.place())) {
+      say.accept(
+          ("you may not read %s/.muster, so the new run begins without that run's doubts and"
+                  + " skipped batches; ask its owner whether it has any")
+              .formatted(source.place()));
+    }
     files.write(FILE, (step + " " + from).getBytes(UTF_8));
     return true;
   }

@@ -66,16 +66,20 @@ public record Rewind(String place, long step, Optional<SetAside> returning) {
   /**
    * Gives a location with a copy of another run's checkpoint that run's doubts about the step, and
    * the batches that the run skips.
+   *
+   * @return false if this user may not read them
    */
-  public void inherit(String source) throws IOException {
+  public boolean inherit(String source) throws IOException {
+    boolean isReadable = true;
     for (var name : List.of(STARTS, DOUBTS)) {
       try {
         write(Storages.smallFiles(place), name, read(Storages.smallFiles(source), name));
       } catch (AccessDeniedException ofAnotherUser) {
-        // The checkpoint alone is enough to train on.
+        isReadable = false; // the checkpoint alone is enough to train on
       }
     }
     apply(0, List.of());
+    return isReadable;
   }
 
   /**
