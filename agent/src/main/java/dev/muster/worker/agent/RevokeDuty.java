@@ -349,7 +349,7 @@ final class RevokeDuty {
   void left(WorkerId worker, FromWorker.Left left, Effects<AgentEvent> fx) {
     if (current.activeMember(worker, left.generation())) {
       endedByMembers = current.get().generation();
-      end("it ended where its members meet: worker=" + worker, fx);
+      end("a member has found the group ended: worker=" + worker, fx);
     }
     if (current.get().generation().number() != left.generation()) {
       return;

@@ -69,7 +69,7 @@ final class GpuTiming {
     }
     try (var file = FileChannel.open(lock, StandardOpenOption.CREATE, StandardOpenOption.WRITE)) {
       if (file.tryLock() == null || ranksStep.getAsBoolean() || isAnyExclusive()) {
-        LOG.info("the GPUs were not timed: a rank has them, or one admits only one process");
+        LOG.info("the GPUs were not timed: the GPUs are in use, or a GPU is in exclusive mode");
         return Optional.empty();
       }
       return measureAlone(program, job);

@@ -260,7 +260,7 @@ public final class Spares implements AutoCloseable {
       node.note("restarts have no spares: " + arguments.getFirst());
       turnOff(arguments.getFirst());
     } else if (!word.equals("ready")) {
-      turnOff("one has ended (%s); see %s".formatted(arguments.getFirst(), spare.spec.logs()));
+      turnOff("a spare has ended (%s); see %s".formatted(arguments.getFirst(), spare.spec.logs()));
     } else {
       importing = null;
       waiting.add(spare);

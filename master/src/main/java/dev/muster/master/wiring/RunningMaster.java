@@ -83,7 +83,7 @@ public final class RunningMaster {
   private final ExecutorService changes =
       Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("lead").factory());
   private final ExecutorService warmUps =
-      Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("rehearsal").factory());
+      Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("warm-up").factory());
   private final ExecutorService relayed = // Raft does not wait while a long report is parsed.
       Executors.newSingleThreadExecutor(Thread.ofPlatform().daemon().name("relay").factory());
   private final TimerThread checks = new TimerThread("master-checks");

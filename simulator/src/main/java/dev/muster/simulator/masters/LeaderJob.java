@@ -96,7 +96,8 @@ final class LeaderJob {
   }
 
   private JobEvent noMessage(PeerId from, Message message) {
-    throw new IllegalStateException("what agents say comes through WhoLeads: " + message);
+    throw new IllegalStateException(
+        "the messages of agents come through LeaderTracker: " + message);
   }
 
   private final class Here implements LeaderInbox.Place {
