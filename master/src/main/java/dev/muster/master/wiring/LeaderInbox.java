@@ -56,12 +56,14 @@ public final class LeaderInbox {
    * Runs a task once the node's agent obeys this master, which may be now. An agent refuses
    * commands before its welcome, and sends heartbeats only after it. The task must not block.
    */
-  synchronized void whenWelcomed(NodeId node, Runnable task) {
-    if (welcomed.contains(node)) {
-      task.run();
-    } else {
-      waiting.computeIfAbsent(node, _ -> new ArrayList<>()).add(task);
+  void whenWelcomed(NodeId node, Runnable task) {
+    synchronized (this) {
+      if (!welcomed.contains(node)) {
+        waiting.computeIfAbsent(node, _ -> new ArrayList<>()).add(task);
+        return;
+      }
     }
+    task.run(); // without this lock, which the links take while they hold their own
   }
 
   synchronized void lost(NodeId node, String reason) {
