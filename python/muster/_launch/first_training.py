@@ -14,6 +14,10 @@ from .record import Record
 
 FOLDER, BEFORE_SECOND = "restart/first-folder", "first-training"  # the names of notes
 SKIPS_FIRST = "it now skips its first training, and the saved state is that training's"  # a reason not to recover in place
+MAY_BE_NEXT = (
+    "the restored state may belong to an earlier training: that training had ended, and the script has begun one with other arguments"
+    " or data. If the script skips finished trainings, start a new run for the remaining ones"
+)
 
 
 def note(record: Record, stores: bool = True) -> None:
@@ -41,6 +45,11 @@ def compared(record: Record, folder: OutputFolder, step: int) -> Facts:
     differences = signs(other_inputs=other_inputs, other_libraries=other_libraries, other_folder=not first.is_same(folder))
     found = signs(in_place=True, has_ended=has_ended, has_several=before_second) + differences
     return Facts(step, signs=found, change=", and ".join(text for text, is_so in changes.items() if is_so))
+
+
+def may_be_next(facts: Facts) -> bool:
+    """Whether the noted training has ended, and no upgrade explains that this one has other inputs."""
+    return "has_ended" in facts.signs and "other_inputs" in facts.signs and "other_libraries" not in facts.signs
 
 
 def _are_loaded(versions: bytes) -> bool:

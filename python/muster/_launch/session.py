@@ -26,6 +26,7 @@ from .._recovery import levels, own_errors
 from .._recovery.fallback import FALLBACK, retire
 from .._recovery.output_folder import OutputFolder
 from .._snapshots.choice import ANOTHER, Choice
+from .._state.rankplan import STATE_LOST
 from ..run import GroupEnded, Run
 from . import first_training, restarted_output, unadapted
 from .as_whole import Successor, Unmanaged
@@ -225,11 +226,12 @@ class Session:
         start.end(inputs, sharded, reenter)
         identity.describe(data=[each for name, each in inputs.items() if name.endswith("data")], output=folder)
         output = OutputFolder.of(folder)
-        if start.way is Way.TOGETHER:  # any other process has been compared with the ranks
-            self._check_training(output)
+        is_unclear = start.way is Way.TOGETHER and self._check_training(output)  # any other process has been compared with the ranks
         while True:
             run = worker.begin_training(start.roll, cpu)
             run.before_steps, run.step_down = start.effects.end, FALLBACK.restart_as_whole
+            if is_unclear:
+                run.before_steps = functools.partial(self._before_unclear_steps, run)
             run.gradients.can_replay &= Tie.GROUP not in start.record.ties
             if train is not None:
                 run.watch_loop(train)
@@ -246,18 +248,26 @@ class Session:
             worker.leave(run, start.record.ties.get(Tie.GROUP))
             start.meet()
 
-    def _check_training(self, output: OutputFolder) -> None:
-        """A training must not get the state of another training."""
+    def _before_unclear_steps(self, run: Run) -> None:
+        self._start.effects.end()
+        if not run.is_edited:  # an edit explains other inputs, such as more epochs
+            run.doubt(STATE_LOST, first_training.MAY_BE_NEXT)
+
+    def _check_training(self, output: OutputFolder) -> bool:
+        """A training must not get the state of another training. Returns whether that cannot be ruled out."""
         form = self._worker.form
         if form["startStep"] and form["localRank"] == 0:
             choice = Choice(self._worker.agent, form["generation"], self._worker.retire)
-            decision = choice.obey(choice.ask(first_training.compared(self._start.record, output, form["startStep"])))
+            facts = first_training.compared(self._start.record, output, form["startStep"])
+            decision = choice.obey(choice.ask(facts))
             if decision.kind == ANOTHER:
                 FALLBACK.restart_as_whole(first_training.SKIPS_FIRST)
             if decision.reason:
                 self._worker.say(decision.reason)
+                return first_training.may_be_next(facts)
         elif not form["startStep"]:
             self._note_training(output, has_ended=False)
+        return False
 
     def _note_training(self, output: OutputFolder, has_ended: bool) -> None:
         form = self._worker.form

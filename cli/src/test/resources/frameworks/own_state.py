@@ -54,6 +54,9 @@ if "folds" in WORDS:
         if not os.path.exists(f"finished{fold}"):
             model = train(fold, "out")
             open(f"finished{fold}", "w").close()
+            if "breaks" in WORDS and fold == 0:
+                dist.barrier()
+                raise RuntimeError("the first start ends between the folds")
     probe.done(model)
 else:
     folder = f"out/{time.time():.6f}" if "dated" in WORDS else "out"

@@ -73,6 +73,20 @@ class OwnStateTest {
     assertThat(ends(flag, snapshots, "folds").output()).contains("resumed from the snapshot");
   }
 
+  /**
+   * The run has noted only one training, so the second fold may also be the first with new data.
+   */
+  @Test
+  void givenFailureBetweenTwoFoldsInPlace_whenTheFirstIsSkipped_thenTheResultIsInDoubt() {
+    var snapshots = "-Dmuster.checkpoint.memory-every=2";
+    failsAt(99, "--elastic", snapshots, "folds", "breaks");
+
+    var run = onNewHost("--elastic", snapshots, "folds", "breaks");
+
+    assertThat(run.awaitExit()).as(run.output()).isEqualTo(94);
+    assertThat(run.output()).contains("may belong to an earlier training");
+  }
+
   /** Other data also make the first fold look like a later one, which would begin at step 0. */
   @Test
   void givenTwoFoldsInPlace_whenTheirDataFileHasChanged_thenTheResumeIsRefused() throws Exception {
