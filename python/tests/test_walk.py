@@ -22,6 +22,7 @@ from muster._objects.graph import Graph, Roots
 from muster._objects.script_state import ScriptState
 from muster._objects.sweep import QUIET_ASKED, Sweep
 from muster._objects.whole import UnkeepableError
+from muster._state import initial_values
 from muster._state.rankplan import LostError
 from processes import ranks
 
@@ -174,6 +175,53 @@ def test_each_rank_gets_its_own_state_of_an_optimizer_that_shares_its_work(tmp_p
     def work(rank):
         kills = [("forward", 2, 1), ("tail", 4, 0), ("backward", 7, 1)]
         assert compare(tmp_path, kills, [habits.Unfreezing], lambda parameters: Muon(parameters, {})) == (True, [])
+
+    assert ranks(2, work) == [0, 0]
+
+
+class OwnBuffer(habits.Habit):
+    def __init__(self, model):
+        self.layer = model[0]
+        self.layer.register_buffer("share", torch.tensor(1.0 + dist.get_rank()))
+
+    def forward(self, model, step, rank):
+        return float(self.layer.share)
+
+
+class EqualBuffer(OwnBuffer):
+    """The script has made the buffer equal at its first start, with a collective that a new process lacks."""
+
+    starts = 0
+
+    def __init__(self, model):
+        super().__init__(model)
+        self.layer.share.fill_(1 if EqualBuffer.starts < 2 else 7)
+        EqualBuffer.starts += 1
+
+    def value(self):
+        return float(self.layer.share)
+
+
+@pytest.mark.parametrize(("kind", "dead"), [(OwnBuffer, 0), (OwnBuffer, 1), (EqualBuffer, 1)])
+def test_a_failure_in_the_first_step_leaves_each_rank_its_buffers(tmp_path, kind, dead):
+    def work(rank):
+        assert compare(tmp_path, [("forward", 1, dead)], [kind]) == (True, [])
+
+    assert ranks(2, work) == [0, 0]
+
+
+def test_a_rank_that_has_trained_its_own_buffers_does_not_start_over_with_those_of_another_rank(tmp_path):
+    def work(rank):
+        job, state = Job(str(tmp_path), [("forward", 1, 0)], [OwnBuffer]), ScriptState()
+        script, form = job.build(), {"rank": rank, "localRank": rank, "worldSize": 2, "generation": 1, "startStep": 0, "sourceRank": 0}
+        run = muster.Run(form, job.agent, mock.MagicMock())
+        with pytest.raises(Killed):
+            job.loop(run, script, state)
+        run.leaves()
+        initial_values.lose(list(script.model.parameters()) if rank else [])
+        expected = pytest.raises(RuntimeError, match="a new process builds it") if rank else pytest.raises(Killed)
+        with mock.patch("muster._in_place.restorer.Restorer._equal_models", side_effect=Killed), expected:
+            job.loop(muster.Run({**form, "generation": 2}, job.agent, mock.MagicMock(), run), script, state)
 
     assert ranks(2, work) == [0, 0]
 

@@ -85,8 +85,8 @@ class Restorer:
         """Broadcasts the initial state from rank 0, unless its model has outlived the training function and was trained."""
         run = self._run
         trained = run.state.trained()
-        kept = gather(initial_values.are_kept(trained))
-        if not any(kept):
+        kept, buffers_differ = zip(*gather((initial_values.are_kept(trained), run.script_state and run.script_state.buffers_differ)))
+        if not any(kept) or (any(buffers_differ) and not kept[run.rank]):
             raise initial_values.lost()
         source = kept.index(True)
         if run.rank != source:
@@ -94,16 +94,18 @@ class Restorer:
             if former:
                 former._discard()  # the former run shares the tensors that are overwritten
         without = [*own, *run.state.plain, *self._equal_models()]
-        buffers = [(each, each.clone()) for each in self._own_buffers(without)] if run.rank != source else []
+        were_equal = False in buffers_differ and not any(buffers_differ)
+        keeps_buffers = run.rank != source and kept[run.rank] and not were_equal
+        buffers = [(each, each.clone()) for each in self._own_buffers(without)] if keeps_buffers else []
         run.state.spread(source, run.rank == source, without)
         for buffer, before in buffers:
             if buffer.shape == before.shape:
                 write(buffer, before)
 
     def _own_buffers(self, without: Collection[str]) -> list[torch.Tensor]:
-        """When an unchanged script first starts, only its DDP may make buffers equal. A sanity check may have changed them since."""
+        """When an unchanged script starts, only its DDP may make buffers equal. A sanity check may have changed them since."""
         run = self._run
-        models = [model for name, model in run.state.models().items() if name not in without and run.script_state and run.generation == 1]
+        models = [model for name, model in run.state.models().items() if name not in without and run.script_state]
         return [buffer for model in models for buffer in model.buffers() if has_size(buffer)]
 
     def _equal_models(self) -> set[str]:

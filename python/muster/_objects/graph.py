@@ -35,6 +35,7 @@ from .ownership import (
 from .walker import FROZEN_DICTS, Walker, unused
 
 ENTRIES_MAX = 1024  # of a container whose entries are walked
+NESTING_MAX = 2  # containers around an object that does not count as data
 EDITED_MAX = 100_000  # entries of all longer containers together, whose fields are followed
 REFERENCES_MAX = 10_000  # in the containers that each sweep compares; containers farther from the roots are quiet
 ARRAYS_MAX = 512  # that each sweep reads; further arrays are quiet, and so are the arrays in a list of samples
@@ -78,8 +79,11 @@ class Graph(Walker):
 
     nodes: by path
     models: the models of the roots
+    skipped: the first path in the script's data that was left out, after `data_objects_max` objects, so that the walk reaches the rest
     """
 
+    data_objects_max = Walker.objects_max
+    objects_max = 2 * data_objects_max
     tuple_entries_max = ENTRIES_MAX
 
     def __init__(self, roots: Roots) -> None:
@@ -102,6 +106,8 @@ class Graph(Walker):
         self._assigned: set[str] = set()
         self._copied = self._summed = self._references = self._arrays = self._edited = 0
         self._samples: tuple[str, ...] = ()  # the path prefixes of the lists of samples
+        self._long: set[str] = set()  # the paths of the containers with more entries than state usually has
+        self.skipped: str | None = None
         self._walk(roots)
 
     def _walk(self, roots: Roots) -> None:
@@ -155,7 +161,20 @@ class Graph(Walker):
         self.note(path, value)
         return id(value) not in self._closed
 
+    def _add_entries(self, path: str, content: Sequence[Any], context: Any, is_dict: bool = False) -> None:
+        if len(content) > nodes.SAMPLES * (1 + is_dict):
+            self._long.add(path)
+        super()._add_entries(path, content, context, is_dict)
+
+    def _is_data(self, path: str) -> bool:
+        """Whether the object is within a long container, or within many containers."""
+        parts = path.split("[")
+        return len(parts) - 1 > NESTING_MAX or any("[".join(parts[:end]) in self._long for end in range(1, len(parts)))
+
     def _admit(self, path: str, value: Any, slot: Any) -> str | None:
+        if len(self.objects) > self.data_objects_max and self._is_data(path):
+            self.skipped = self.skipped or path
+            return None
         kind = type(value)
         if issubclass(kind, (tuple, frozenset, *FROZEN_DICTS)):
             return path

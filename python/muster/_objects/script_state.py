@@ -89,6 +89,7 @@ class ScriptState:
 
     def __init__(self) -> None:
         self.has_failed = False
+        self.buffers_differ: bool | None = None  # between the ranks before step 1; None if this process was not there
         self._graph: Graph | None = None
         self._folders, self._load_check = LateFolders({}, {}), LoadCheck(self._tell)
         self._sweep, self._copier = Sweep({}), Copier({})
@@ -173,9 +174,10 @@ class ScriptState:
                 graph.nodes[_of_optimizer(index)] = OptimizerState(functools.partial(self._optimizer, index))
             self._sweep, self._copier = Sweep(graph.nodes), Copier(graph.paths)
             self._files, self._pinned = _files(graph), self._copier.copy(self._sweep.changes(), reused={}).entries
-            if graph.cut_at is not None:
-                limit = graph.objects_max
-                self._run.say(f"the script has over {limit} objects, and a recovery restores only the nearest; see muster.stateless")
+            left_out = graph.cut_at or graph.skipped
+            if left_out:
+                text = f"the script has over {graph.data_objects_max} objects, and a recovery does not restore the farthest"
+                self._run.say(f"{text}, such as {named([(left_out, '')])}; pass constant data to muster.stateless")
         for node in self._graph.nodes.values():
             node.rebase()
 
@@ -299,9 +301,10 @@ class ScriptState:
         buffers = {path: node for path, node in self._graph.nodes.items() if isinstance(node, Buffer)} if self._graph else {}
         digests = {path: digest for path, node in buffers.items() if (digest := node.digest())}
         everywhere = distinct(gather_alike(digests))
-        for path, digest in digests.items():
-            if any(others.get(path) != digest for others in everywhere):
-                buffers[path].pin()
+        own = [path for path, digest in digests.items() if any(others.get(path) != digest for others in everywhere)]
+        self.buffers_differ = bool(own)
+        for path in own:
+            buffers[path].pin()
 
     # ---- steps
 
