@@ -31,7 +31,7 @@ from ._recovery import changes
 from ._snapshots.client import scratch_on_disk
 from ._state import ddp_sync, initial_values, perrank, running_statistics, validation
 from ._state.hyperparameters import Hyperparameters
-from ._state.rankplan import LostError
+from ._state.rankplan import STATE_LOST, LostError
 from ._state.rankstate import RankState
 from ._state.state import State
 from ._state.tail import Stage
@@ -143,11 +143,23 @@ class Run:
         self._reporter.loss.set(value)
 
     def watch_loop(self, train):
-        """Before `muster.elastic` calls this function: restores its outer generators, and warns of its unregistered state."""
+        """Before `muster.elastic` calls this function: restores its outer generators, and reports its unregistered state."""
         self.late_code = lambda: late_code.of_loop(train)
         self.outer_generators = outer_generators.of_loop(train)
-        if self.rank == 0:
-            self._unregistered = UnregisteredState(train, self._objects, (self, self._agent))
+        self._unregistered = UnregisteredState(train, self._objects, (self, self._agent))
+        if self._former and self._former._unregistered:
+            self._unregistered.follow(self._former._unregistered, self._continues(self._former))
+
+    def _report_unregistered(self, notes):
+        for note in notes if self._agent else ():
+            if note.is_doubt:
+                self.doubt(STATE_LOST, note.text)
+            else:
+                self.say(note.text)
+
+    def loses_position_in(self, stream):
+        """Whether loader workers read copies of this registered dataset, and no registered loader keeps their position."""
+        return registered_loader.is_copied(stream)
 
     def _connect_store(self):
         return StoreConnection(*store_client.locate(self.form)) if self.form.get("leaders") else None
@@ -222,6 +234,8 @@ class Run:
         self._undo_ddp_sync()
         objects, self._registered = {**self._registered, **objects, **self.skipping.objects()}, {}
         given = perrank.sort(objects, self.sharded, self._follow_loader)
+        if self._unregistered and self.step:
+            registered_loader.watch_streams([each.given for each in given.own.values()])
         for note in given.notes:
             self.say(note)
         own_only = [name for name in given.own if name not in given.shared]
@@ -411,6 +425,8 @@ class Run:
         ignored_parameters.check(self)
         if self.script_state:
             self.script_state.resumes()
+        if self._unregistered:
+            self._report_unregistered(self._unregistered.begins(self.form["startStep"]))
         if self.own and resumes:
             self.own.resumes()
         self.state.begins(self.tail_pending)
@@ -513,6 +529,8 @@ class Run:
         self.end_tail()
         self._stepping = self._in_step = False
         self.gradients.steps_end()
+        if self._unregistered:
+            self._report_unregistered(self._unregistered.ends())
         self._through()
 
     def _refresh_cached(self):
@@ -636,8 +654,8 @@ class Run:
                 self._saver.after(self, self._replicas)
             self._reporter.milestone("stepped")
             self._reporter.rehearses(self._saver.settled_step)
-            for line in self._unregistered.committed() if self._unregistered else ():
-                self.say(line)
+            if self._unregistered:
+                self._report_unregistered(self._unregistered.committed())
             if tail:
                 self._reporter.phase(Phase.TAIL)
 

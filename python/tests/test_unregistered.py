@@ -23,7 +23,7 @@ class Loop:
     def steps(self, total=9):
         for step in range(total):
             yield step
-            self.lines += self._watch.committed()
+            self.lines += [note.text for note in self._watch.committed()]
 
 
 def warned(train):

@@ -10,5 +10,5 @@
 
 `entries` follows edits within a long container, `late_folders` the folders that training makes, and `load_check` test-loads a copy.
 `ownership` says which objects are not the script's, and `late_code` which of the script's functions a failed rank may have left unfinished.
-Among the `loop_variables` of a `muster.elastic` loop, `outer_generators` are restored, and `unregistered` warns of other state.
+Among the `loop_variables` of a `muster.elastic` loop, `outer_generators` are restored, and `unregistered` reports other state.
 """

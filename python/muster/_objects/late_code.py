@@ -46,6 +46,12 @@ def of_loop(train: Any) -> list[LateCode]:
     return [LateCode(name, is_conditional=True) for name in sorted(names)]
 
 
+def has_read_step(frame: types.FrameType) -> bool:
+    """Whether the function reads `run.step`, or another attribute of that name, above the line that it is running."""
+    earlier = itertools.takewhile(lambda each: each.offset < frame.f_lasti, dis.get_instructions(frame.f_code))
+    return any(each.opname == "LOAD_ATTR" and each.argval == "step" and not _loads_method(each) for each in earlier)
+
+
 def _loads_method(instruction: dis.Instruction) -> bool:
     """Tells `optimizer.step()` from `run.step`."""
     if sys.version_info < (3, 12):

@@ -4,20 +4,22 @@ from __future__ import annotations
 
 import enum
 import functools
+from collections.abc import Iterable
 from typing import Any, Callable, NamedTuple
 
 import torch
 from torch.utils.data import DataLoader
 
 from .._private_names import missing, torchmetrics
+from .._tensors.layouts import is_dense
+from .._tensors.memory import size_of
 from .._tensors.parts import DTensor, Part, stored
 from .._tensors.skeleton import leaves
 from . import rng, validation, zero
 from .collective_state_dict import Cached, collectives
 from .plain import PlainCopy, PlainState
 
-# An object of an unknown class with more than this in tensors is assumed to be the same on all ranks.
-GUESSED_BYTES_MAX = 1 << 20
+SMALL_BYTES_MAX = 1 << 20  # in the tensors of an object whose record costs a step little
 
 
 class PerRank:
@@ -109,11 +111,7 @@ def sort(objects: dict[str, Any], sharded: bool, follow: Callable[[Any], Any] = 
             own = Own(adapted, Kind.BOUND)
         if own is None:
             result.shared[name] = adapted
-            if _is_shared(value, state, models):
-                continue
-            if is_large(state):
-                result.notes.append(taken_as_shared(name))
-            else:
+            if not (_is_shared(value, state, models) or _is_large_model(state, objects.values())):
                 result.own[name] = Own(adapted, Kind.GUESSED, given=value)
         else:
             result.own[name] = own._replace(given=value)
@@ -200,18 +198,22 @@ def _has_local_shards(value: Any, state: Any, models: list[torch.nn.Module]) -> 
     return False
 
 
-def is_large(state: Any) -> bool:
-    return sum(each.numel() * each.element_size() for _, each in leaves(state) if torch.is_tensor(each)) > GUESSED_BYTES_MAX
+def _is_large_model(state: Any, objects: Iterable[Any]) -> bool:
+    """Whether the state has many of the parameters that an optimizer trains, as that of a model's wrapper has."""
+    groups = [group for each in objects if isinstance(each, torch.optim.Optimizer) for group in each.param_groups]
+    trained = {each.data_ptr() for group in groups for each in group["params"] if _is_plain(each)}
+    return sum(size_of(each) for _, each in leaves(state) if _is_plain(each) and each.data_ptr() in trained) > SMALL_BYTES_MAX
 
 
-def taken_as_shared(name: str) -> str:
-    return f"`{name}` is assumed to be the same on all ranks; if it is not, pass muster.PerRank({name})"
+def _is_plain(tensor: Any) -> bool:
+    return type(tensor) in (torch.Tensor, torch.nn.Parameter) and is_dense(tensor)
 
 
 def large_per_rank(name: str, kind: Kind, size: int) -> str:
     line = f"`{name}` has {size / 1e6:,.0f} MB of per-rank state. Muster reads it several times in each step, which slows training. "
     if kind is Kind.GUESSED:
-        return line + f"It is also copied as shared state, which takes several times its size in memory; muster.PerRank({name}) avoids that"
+        line += f"It is also copied as shared state, which takes several times its size in memory; muster.PerRank({name}) avoids that. "
+        return line + "If it is the same on all ranks, make it a torch.nn.Module"
     return line + "Leave data that the script can rebuild out of its state"
 
 

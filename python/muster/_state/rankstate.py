@@ -19,7 +19,7 @@ from .._groups.spread import distinct, gather
 from .._tensors.readback import Contents
 from . import large_values, later, rankplan, records, rng, running_statistics, shared_generators, tail, unfinished, validation, zero
 from .large_values import LargeValue, Value, digest, loads
-from .perrank import Kind, Own, is_large, large_per_rank, taken_as_shared
+from .perrank import Kind, Own, large_per_rank
 from .plain import PlainState, ReplacedTuple
 from .rankplan import STATE_LOST, LostError, Note, Wanted
 from .record_files import RecordFiles
@@ -72,7 +72,6 @@ class RankState:
         self.large_values = large_values.in_folder(agent.folder, disk)
         self.large_values.files.remove_dead_holders()
         self._files = RecordFiles(agent.folder)
-        self._large: set[str] = set()  # objects of unknown classes that have outgrown being recorded
         self._unreported = own.keys() & self._noted  # a ZeRO shard has its own line
         self._built = self._values([name for name, each in own.items() if not _is_costly(each)])
         self._wanted: dict[str, Wanted] = {}
@@ -394,11 +393,17 @@ class RankState:
             fetched = isinstance(self._own[name].given, DataLoader) or first != self._restored.get(name)
             if self._steps == 1 and fetched and first == digest(self._open[-1].values[name]) != digest(values[name]):
                 self._ahead.append(name)  # as in zip(loader, run.steps()): the batch is the next step's
-            if self._steps == STILL_STEPS and isinstance(value, IterableDataset) and first == digest(values[name]):
-                self._run.say(
-                    f"the state of `{name}` has not changed in {STILL_STEPS} steps. If DataLoader workers read copies of it,"
-                    " a recovery reads records again: pass a StatefulDataLoader to run.restore instead"
-                )
+            if self._steps in (1, STILL_STEPS) and isinstance(value, IterableDataset) and first == digest(values[name]):
+                self._report_still(name, value)
+
+    def _report_still(self, name: str, stream: Any) -> None:
+        run, advice = self._run, "pass the DataLoader to run.restore instead"
+        if self._steps == STILL_STEPS:
+            text = f"the state of `{name}` has not changed in {STILL_STEPS} steps. If DataLoader workers read copies of it"
+            run.say(f"{text}, a recovery reads records again: {advice}")
+        elif run.loses_position_in(stream):
+            text = f"after step {run.step} the records of `{name}` are read again, because only DataLoader workers knew its position"
+            run.doubt(STATE_LOST, f"{text}; {advice}")
 
     def _commit(self, values: dict[str, Value], step: int, generation: int, with_tail: bool, surprises: dict[str, bool]) -> Record:
         run = self._run
@@ -410,18 +415,13 @@ class RankState:
         values: dict[str, Value] = {}
         states = {}
         for name in names:
-            if name in self._large or (name == later.NAME and not self.later):
+            if name == later.NAME and not self.later:
                 continue
             value = self._own[name].value
             if type(value) in (rng.Defaults, ReplacedTuple):
                 values[name] = value.pickled()
-                continue
-            state = value.state_dict()
-            if self._own[name].kind is Kind.GUESSED and is_large(state):
-                self._large.add(name)
-                self._run.say(taken_as_shared(name))
             else:
-                states[name] = state
+                states[name] = value.state_dict()
         return {**values, **records.dumps_each(states, on_host or {}, self.large_values)} if states else values
 
     # ---- snapshots

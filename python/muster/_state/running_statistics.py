@@ -14,7 +14,7 @@ import torch
 from .._data.batch_norms import is_batch_norm, is_norm
 from .._overhead.identities import are_same
 from .._tensors import readback
-from .perrank import GUESSED_BYTES_MAX, Kind, Own
+from .perrank import SMALL_BYTES_MAX, Kind, Own
 
 NAME = "muster.running_statistics"
 BUFFERS = ("running_mean", "running_var")
@@ -26,7 +26,7 @@ def as_own(layers: list[torch.nn.Module]) -> Own | None:
     norms = [layer for layer in dict.fromkeys(layers) if is_norm(layer) and not isinstance(layer, torch.nn.SyncBatchNorm)]
     statistics = Statistics([layer for layer in norms if type(layer.running_mean) is torch.Tensor])
     size = sum(tensor.numel() * tensor.element_size() for tensor in statistics.tensors())
-    return Own(statistics, Kind.BOUND, _first, True, statistics) if 0 < size <= GUESSED_BYTES_MAX else None
+    return Own(statistics, Kind.BOUND, _first, True, statistics) if 0 < size <= SMALL_BYTES_MAX else None
 
 
 def _buffers_of(layers: list[Any], names: tuple[str, ...]) -> list[Any]:

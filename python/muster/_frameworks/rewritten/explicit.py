@@ -61,8 +61,8 @@ def stateless(value: T) -> T:
 
     Note:
         Use it for large constant data, and for objects such as connections that cannot be pickled. For a callback, or a step
-        hook of an optimizer, it also declares that a recovery need not repeat the call. In a `muster.elastic` loop, it silences the
-        warning about an object that is not passed to `run.restore`.
+        hook of an optimizer, it also declares that a recovery need not repeat the call. In a `muster.elastic` loop, it declares that
+        an object need not be passed to `run.restore`.
     """
     declared_stateless.append(value)
     return value

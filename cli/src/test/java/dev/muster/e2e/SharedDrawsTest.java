@@ -51,6 +51,18 @@ class SharedDrawsTest {
         .doesNotContain("`parallel`", "`order`");
   }
 
+  @Test
+  void givenObjectsThatAreNotRegistered_whenRankIsKilled_thenTheResultIsInDoubt() {
+    var runs = script("forgetful.py");
+
+    var run = runs.elastic("0@step=4");
+
+    assertThat(runs.assertInDoubt(run, 1).inDoubt())
+        .satisfiesExactlyInAnyOrder(
+            reason -> assertThat(reason).contains("without the state of `noise`"),
+            reason -> assertThat(reason).contains("without the state of `scheduler`"));
+  }
+
   private FrameworkRuns script(String name) {
     var runs = new FrameworkRuns(muster, name).withoutSpares();
     return runs.environment("PYTHONPATH", Path.of("..", "python").toAbsolutePath().toString());

@@ -19,7 +19,7 @@ STEPS_MAX = 20_000
 
 
 def train(run: muster.Run) -> None:
-    log, width, draws = Path(sys.argv[1], "log"), int(sys.argv[2]), random.Random(sys.argv[3])
+    log, width, draws = Path(sys.argv[1], "log"), int(sys.argv[2]), muster.stateless(random.Random(sys.argv[3]))
     model = torch.nn.Sequential(*(torch.nn.Linear(width, width) for _ in range(LAYERS)))
     for layer in model:
         torch.nn.init.eye_(layer.weight)
