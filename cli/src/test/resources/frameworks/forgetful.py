@@ -14,6 +14,8 @@ def train(run):
     run.restore(model=model, optimizer=optimizer, order=order)
     parallel = torch.nn.parallel.DistributedDataParallel(model)
     for step in run.steps(8):
+        torch.distributed.barrier()  # a kill finds the last step committed
+        probe.mark(f"begin={step}")
         optimizer.zero_grad()
         batch = data[torch.randperm(len(data), generator=order)[run.rank :: run.world_size]]
         parallel(batch + torch.rand(4, generator=noise)).square().mean().backward()

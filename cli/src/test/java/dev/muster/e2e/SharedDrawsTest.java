@@ -55,7 +55,7 @@ class SharedDrawsTest {
   void givenObjectsThatAreNotRegistered_whenRankIsKilled_thenTheResultIsInDoubt() {
     var runs = script("forgetful.py");
 
-    var run = runs.elastic("0@step=4");
+    var run = runs.elastic("0@begin=4");
 
     assertThat(runs.assertInDoubt(run, 1).inDoubt())
         .satisfiesExactlyInAnyOrder(
