@@ -4,6 +4,7 @@ import sys
 
 import lightning
 import torch
+import torchmetrics
 from fp8_layer import Scaling
 from lightning.pytorch.strategies import DeepSpeedStrategy, FSDPStrategy
 from resumed_probe import done, step, zero_config
@@ -18,10 +19,13 @@ class Module(lightning.LightningModule):
         super().__init__()
         self.layers = nn.Sequential(nn.Linear(8, WIDTH), Scaling() if "fp8" in WORDS else nn.Tanh(), nn.Linear(WIDTH, 8))
         self.losses, self.validations = [], []
+        self.scores = torchmetrics.CatMetric() if "scores" in WORDS else None
 
     def training_step(self, batch):
         loss = (self.layers(batch + torch.rand(8).to(batch)) - batch).square().mean()
         self.log("loss", loss, on_step=False, on_epoch=True)
+        if self.scores is not None:
+            self.scores.update(loss.detach().repeat(50_000))
         return loss
 
     def validation_step(self, batch):
@@ -33,6 +37,9 @@ class Module(lightning.LightningModule):
 
     def on_train_epoch_end(self):
         self.losses.append(self.trainer.callback_metrics["loss"].item())
+        if self.scores is not None:
+            self.losses.append(self.scores.compute().sum().item())
+            self.scores.reset()
 
     def on_train_end(self):
         done(self, self.losses, self.validations)

@@ -3,6 +3,7 @@
 import os
 import sys
 
+import deepspeed
 import torch
 from fp8_layer import Scaling
 from resumed_probe import add_zero, done, step, zero_config
@@ -30,6 +31,18 @@ class Average(TrainerCallback):
         self.events.append(f"epoch {state.global_step}")
         if "generator" in WORDS:
             self.numbers = (number for number in range(3))
+
+
+class Initializer(TrainerCallback):
+    """No version counter shows its writes."""
+
+    def on_train_begin(self, args, state, control, model, **_):
+        with deepspeed.zero.GatheredParameters(model.lm_head.weight, modifier_rank=0):
+            model.lm_head.weight.data.fill_(0.01)
+
+    def on_epoch_begin(self, args, state, control, model, **_):
+        with deepspeed.zero.GatheredParameters(model.model.norm.weight, modifier_rank=0):
+            model.model.norm.weight.data.mul_(0.5)
 
 
 class Stream(torch.utils.data.IterableDataset):
@@ -98,6 +111,8 @@ if "grpo" in WORDS:
     trainer = grpo()
 else:
     trainer = Trainer(model, TrainingArguments("out", **options), collate, Stream() if "stream" in WORDS else rows, callbacks=[average])
+if "initializes" in WORDS:
+    trainer.add_callback(Initializer())
 result = trainer.train()
 losses = [line["loss"] for line in trainer.state.log_history if "loss" in line]
 done(model, [*losses, result.training_loss], average.first, average.average.tolist(), average.events)

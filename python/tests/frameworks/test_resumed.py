@@ -67,7 +67,7 @@ class FolderStore:
     def room(self, size):
         return self.folder
 
-    def load(self):
+    def load(self, resizes_on_request=False):
         if not os.path.exists("snapshot0"):
             return None
         step, size, _ = torch.load("snapshot0")
@@ -214,6 +214,15 @@ def test_each_kind_of_wrapped_loop_resumes(tmp_path, kind):
 @pytest.mark.parametrize("line", ["trainer unsaved", "trainer zero2 unsaved", "loop zero2", "kinds late_folder", "lightning ddp"])
 def test_a_guarded_state_of_fp8_resumes(tmp_path, line):
     assert_resumes(tmp_path, f"{line} fp8", [3])
+
+
+@pytest.mark.parametrize("line", ["trainer", "trainer zero2", "trainer zero3"])
+def test_what_a_callback_does_to_the_weights_at_a_beginning_is_done_once(tmp_path, line):
+    assert_resumes(tmp_path, f"{line} initializes", [3, 9])
+
+
+def test_a_large_metric_of_lightning_resumes(tmp_path):
+    assert_resumes(tmp_path, "lightning ddp scores", [3])
 
 
 def test_a_wrapped_loop_resumes_in_each_of_its_stages(tmp_path):

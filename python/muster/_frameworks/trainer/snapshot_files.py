@@ -13,13 +13,17 @@ import transformers.trainer
 from transformers import Trainer
 from transformers.trainer import SCHEDULER_NAME, TRAINER_STATE_NAME
 
+from ..._checks.digests import checksum
+from ..._groups.spread import gather
 from ..._patching import Patches
 from ..._snapshots.folder import Folder
 from ..._state import ddp_ignored, extra_states
+from ..._tensors.parts import stored
 from .. import accelerate_state, shards, zero
 
 WEIGHTS = "pytorch_model.bin"
 LOADERS = ("_load_from_checkpoint", "_load_optimizer_and_scheduler", "_load_scaler")
+BEGINNINGS = ("on_train_begin", "on_epoch_begin")
 
 
 def is_sharded(trainer: Any) -> bool:
@@ -67,6 +71,45 @@ def read_at_resume(trainer: Any, folder: Folder, patches: Patches) -> None:
         patches.wrap(trainer, "_load_optimizer_and_scheduler", functools.partial(_load_distributed_checkpoint, trainer))
     patches.wrap(trainer, "_load_from_checkpoint", extra_states.call_trusted)
     patches.wrap(transformers.trainer, "deepspeed_load_checkpoint", extra_states.call_trusted)
+
+
+class Loads:
+    """Trainer loads a snapshot before it tells its callbacks that training and an epoch begin. The snapshot already has what they
+    do to the weights then, such as an initialization, so it is loaded again if they change any."""
+
+    def __init__(self, trainer: Any) -> None:
+        self._trainer = trainer
+        self._calls: list[Callable[[], Any]] = []
+        self._loaded: list[int | None] = []
+
+    def follow(self, patches: Patches) -> None:
+        """Called after `read_at_resume`."""
+        for name in ("_load_from_checkpoint", "_load_optimizer_and_scheduler"):
+            patches.wrap(self._trainer, name, self._load)
+        patches.wrap(transformers.trainer, "deepspeed_load_checkpoint", self._load)
+
+    def _load(self, plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+        self._calls.append(functools.partial(plain, *arguments, **named))
+        return plain(*arguments, **named)
+
+    def callbacks_begin(self) -> None:
+        hooks = (getattr(each, name, None) for each in self._trainer.callback_handler.callbacks for name in BEGINNINGS)
+        if not all(str(getattr(hook, "__module__", "")).startswith(("transformers.", "muster.")) for hook in hooks):
+            self._loaded = self._checksums()
+
+    def undo_callbacks(self) -> None:
+        """Called by all ranks."""
+        calls, self._calls = self._calls, []
+        if any(gather(bool(self._loaded) and self._loaded != self._checksums())):
+            for call in calls:
+                call()
+
+    def _checksums(self) -> list[int | None]:
+        """No version counter shows a write through `.data`."""
+        model = self._trainer.model
+        tensors = (*shards.saved_parameters(model, ()).values(), *model.buffers())
+        sums = [checksum(stored(getattr(each, "ds_tensor", each))) for each in tensors]
+        return [None if each is None else int(each) for each in sums]
 
 
 def _load_shards(trainer: Any, folder: Folder) -> None:

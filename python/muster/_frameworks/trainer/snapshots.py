@@ -42,7 +42,7 @@ class TrainerSnapshots(LoopHooks):
         super().__init__(trainer, patches)
         self._level, self.snapshots = level, snapshots
         self._resuming = patches.enter_context(Patches())
-        self._position = DataPosition()
+        self._position, self._loads = DataPosition(), snapshot_files.Loads(trainer)
         snapshots.run.register(data=self._position.state(snapshots.run))
         self._origin, self._first_world_size = Origin(), trainer.args.world_size
         self._samples = self._global_batch()
@@ -96,6 +96,7 @@ class TrainerSnapshots(LoopHooks):
             resuming.set(trainer.args, option, False)
         self._patches.set(trainer.args, "ignore_data_skip", False)
         self._patches.skip(trainer, "_load_rng_state")
+        self._loads.follow(resuming)
         return str(folder.path)
 
     def _load_state(self, plain: Method, path: str) -> Any:
@@ -105,6 +106,7 @@ class TrainerSnapshots(LoopHooks):
 
     def _resume(self) -> None:
         trainer, record = self._trainer, self.snapshots.record
+        self._loads.undo_callbacks()
         vars(trainer).update(record["sums"])
         self._loss = record["loss"]
         if hasattr(trainer, "_tr_loss"):
@@ -158,6 +160,7 @@ class TrainerSnapshots(LoopHooks):
             vars(trainer).update({name: self._origin.step for name, value in vars(trainer).items() if isinstance(value, GlobalStep)})
             state.global_step = snapshots.step
             state.compute_steps(args, state.max_steps)  # the intervals of logs, evaluations and saves are the script's
+            self._loads.callbacks_begin()
         else:
             self._origin, self._epoch = Origin(state.global_step), state.global_step // self._plan[1]
         self._note_settings()
