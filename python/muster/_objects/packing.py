@@ -42,7 +42,8 @@ class Packer:
     """A packed value consists of built-in types only. One that is too large is packed as a ticket, with which this
     process, and no other, can get it back."""
 
-    def __init__(self) -> None:
+    def __init__(self, bytes_max: float = VALUE_BYTES_MAX) -> None:
+        self._bytes_max = bytes_max
         self._entries: dict[Hashable, _Entry] = {}
         self._large: dict[Hashable, _Entry] = {}
         self._pinned: collections.deque[dict[Hashable, _Entry]] = collections.deque(maxlen=PINNED)
@@ -56,7 +57,7 @@ class Packer:
         if before and before.held.values[0] is value and not before.held.has_changed():
             return before.packed
         held = Held(value)
-        packed = self._pickled(key, value, before) if held.size <= VALUE_BYTES_MAX else None
+        packed = self._pickled(key, value, before) if held.size <= self._bytes_max else None
         if packed:
             self._entries[key] = _Entry(held, packed, value.copy() if type(value) is list else [])
             self._large.pop(key, None)

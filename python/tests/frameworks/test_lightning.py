@@ -24,6 +24,7 @@ from muster._frameworks.lightning.counters import Counters
 from muster._frameworks.lightning.metrics import Metrics
 from muster._frameworks.lightning.own_state import OwnState
 from muster._frameworks.lightning.package import Package
+from muster._launch.footprint import HOOKS_VARIABLE
 from muster._objects import packing
 from muster._patching import Patches
 from muster._state import records
@@ -79,6 +80,7 @@ class Job:
         first = self.groups[0][0]
         self._export(first)
         os.environ.update(TORCHELASTIC_RUN_ID="run", MUSTER_RUN_ID="run", MUSTER_SOCKET=os.path.abspath("socket"), GROUP_RANK="0")
+        os.environ[HOOKS_VARIABLE] = f"25:{os.getcwd()}"
         torch.set_num_threads(1)
         quiet = dict.fromkeys(("logger", "enable_checkpointing", "enable_progress_bar", "enable_model_summary"), False)
         with mock.patch.multiple(adapters, train=self.train, first_world_size=lambda: first), mock.patch("muster._agent.script.session"):
@@ -137,19 +139,56 @@ def test_running_statistics_are_restored_and_recorded_once_where_ddp_broadcasts_
     assert ranks(2, work) == [0, 0]
 
 
-@pytest.mark.parametrize("divides", [False, True])
-def test_a_smaller_group_ends_the_epoch_and_reports_another_global_batch(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, divides: bool
+class Edited(Model):
+    """Its batch size changes with the world size, but does not keep the global batch."""
+
+    def train_dataloader(self) -> DataLoader[Any]:
+        return DataLoader(range(SAMPLES), self.trainer.world_size, sampler=super().train_dataloader().sampler)
+
+
+@pytest.mark.parametrize(("kind", "divides", "steps"), [(Model, False, 6), (Model, True, 6), (Edited, False, 10)])
+def test_a_smaller_group_ends_the_epoch_and_keeps_or_reports_the_global_batch(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: type[Model], divides: bool, steps: int
 ) -> None:
     monkeypatch.chdir(tmp_path)
 
     def work(rank: int) -> None:
         job = Job(rank, [(2, 3), (1, None)])
-        job.fit(divides)
+        job.fit(model=kind(job, divides))
         if rank == 0:
             assert job.seen == [0, 2, 4, 6, *range(8, SAMPLES)], job.seen
-            change = "the global batch changes from 4 to 8 after step 2, because the script's batch size is 4 instead of 2"
-            assert [line for line in job.lines if "changes from 4" in line] == [change] * divides, job.lines
+            change = "the global batch changes from 4 to 2 after step 2, because the script's batch size is 1 instead of 2"
+            assert [line for line in job.lines if "changes from 4" in line] == [change] * (kind is Edited), job.lines
+            assert job.run.step == steps
+
+    assert ranks(2, work) == [0, 0]
+
+
+class Scored(Model):
+    """Its metric gains so many numbers in each batch, from that step on."""
+
+    def __init__(self, job: Job, numbers: int, first_step: int) -> None:
+        super().__init__(job, divides=False)
+        self.scores, self.numbers, self.first_step = torchmetrics.CatMetric(), numbers, first_step
+
+    def training_step(self, batch: torch.Tensor) -> torch.Tensor:
+        if self.global_step + 1 >= self.first_step:
+            self.scores.update(torch.ones(self.numbers))
+        return super().training_step(batch)
+
+
+@pytest.mark.parametrize(("numbers", "first_step", "outcome"), [(100, 1, ""), (30_000, 1, "restart"), (200_000, 2, "doubt")])
+def test_a_metric_that_is_too_large_for_a_record_is_not_lost_silently(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, numbers: int, first_step: int, outcome: str
+) -> None:
+    monkeypatch.chdir(tmp_path)
+
+    def work(rank: int) -> None:
+        job = Job(rank, [(2, 3), (1, None)])
+        with mock.patch.object(adapters, "restart_as_whole") as restart, mock.patch.object(Run, "doubt") as doubt:
+            job.fit(model=Scored(job, numbers, first_step))
+        assert ["`scores`" in call.args[0] for call in restart.call_args_list] == [True] * (outcome == "restart")
+        assert sum("`scores`" in call.args[1] for call in doubt.call_args_list) == (outcome == "doubt" and rank == 0)
 
     assert ranks(2, work) == [0, 0]
 

@@ -163,8 +163,12 @@ class Batches:
 
     def samples(self) -> int:
         """Returns this rank's batch size, or 0 if the loader specifies none."""
-        loader = self._loader()
-        return getattr(loader, "batch_size", None) or getattr(getattr(loader, "batch_sampler", None), "batch_size", None) or 0
+        return batch_size_of(self._loader())
+
+
+def batch_size_of(loader: Any) -> int:
+    """Returns 0 if the loader specifies no batch size."""
+    return getattr(loader, "batch_size", None) or getattr(getattr(loader, "batch_sampler", None), "batch_size", None) or 0
 
 
 class _Source:

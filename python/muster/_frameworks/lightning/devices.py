@@ -7,11 +7,15 @@ from collections.abc import Callable
 from fractions import Fraction
 from typing import Any
 
-from ..._patching import LASTING
+from ..._groups.spread import gather
+from ..._launch.footprint import run_note
+from ..._patching import LASTING, Patches
 from ...run import Run
+from .batches import batch_size_of
 from .package import Package
 
 ALL_DEVICES = ("auto", -1, "-1")
+FIRST_BATCH_SIZE = "restart/lightning-batch-size"  # a note; the state is restored only after Lightning has used the settings
 
 
 def follow_launch(package: Package, first_world_size: Callable[[], int]) -> None:
@@ -65,15 +69,42 @@ class BatchSettings:
         self._counts = {name: getattr(trainer, name) for name in names if type(getattr(trainer, name)) is int}
 
     def scale(self, run: Run, first_world_size: int) -> None:
-        """Sets them for this group, and reports a global batch that changes."""
-        trainer, factor = self._trainer, Fraction(first_world_size, run.world_size)
+        """Sets them for this group, as if the script kept its batch size."""
+        self._set(Fraction(first_world_size, run.world_size))
+
+    def follow_loader(self, run: Run, first_world_size: int, patches: Patches) -> None:
+        """Sets them again when the script has made its loader, whose batch size may follow the world size."""
+        is_first_loader = True
+
+        def follow(plain: Callable[[], Any]) -> Any:
+            nonlocal is_first_loader
+            loader, is_first, is_first_loader = plain(), is_first_loader, False
+            if is_first:
+                self._follow(run, first_world_size, batch_size_of(loader))
+            return loader
+
+        patches.wrap(self._trainer.fit_loop._data_source, "dataloader", follow)
+
+    def _set(self, factor: Fraction) -> None:
+        trainer = self._trainer
         for name, count in self._counts.items():
             setattr(trainer, name, count and max(1, round(count * factor)))
-        obstacle = self._obstacle()
-        wanted = self._accumulation * factor
-        trainer.accumulate_grad_batches = self._accumulation if obstacle else max(1, round(wanted))
+        trainer.accumulate_grad_batches = self._accumulation if self._obstacle() else max(1, round(self._accumulation * factor))
+
+    def _follow(self, run: Run, first_world_size: int, size: int) -> None:
+        """Called by all ranks. Reports a global batch that changes."""
+        note = run_note(FIRST_BATCH_SIZE)
+        if run.world_size == first_world_size:
+            if run.local_rank == 0 and note.read(fetches=False) != b"%d" % size:
+                note.write(b"%d" % size, stores=run.rank == 0)
+            return
+        first_size, size = gather((int(next(filter(None, gather(note.read(fetches=run.rank == 0))), 0)), size))[0]
+        factor = _batches_for_one(first_world_size, first_size, run.world_size, size)
+        if factor != Fraction(first_world_size, run.world_size):
+            self._set(factor)
         if factor == 1:
             return
+        trainer, obstacle, wanted = self._trainer, self._obstacle(), self._accumulation * factor
         change = f"the world size is {run.world_size} instead of {first_world_size}"
         share = trainer.accumulate_grad_batches / wanted
         if share == 1:
@@ -89,3 +120,11 @@ class BatchSettings:
         if any(isinstance(callback, stock.callbacks.GradientAccumulationScheduler) for callback in trainer.callbacks):
             return "GradientAccumulationScheduler sets the accumulation"
         return None
+
+
+def _batches_for_one(first_world_size: int, first_size: int, world_size: int, size: int) -> Fraction:
+    """Pure. Returns how many batches take the place of one at the first world size. A batch size counts only if the script has
+    divided a global batch by the world size; any other change is the user's edit. A size of 0 is unknown."""
+    before, now = first_size * first_world_size, size * world_size
+    is_divided = first_size and size and abs(before - now) < max(first_world_size, world_size)
+    return Fraction(before, now) if is_divided else Fraction(first_world_size, world_size)

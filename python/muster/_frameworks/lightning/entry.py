@@ -18,6 +18,7 @@ from ..._patching import Patches
 from ..._state import added_groups
 from ..._state.perrank import PerRank
 from ..._state.plain import PlainState
+from ..._state.rankplan import STATE_LOST
 from ...run import Run
 from .. import ddp
 from . import own_state, support
@@ -111,6 +112,9 @@ class Entry:
                 self._batches.set_epoch()
                 self._start_epoch_again(shared["repeats_epoch_start"])
         lost = self._load(shared, own)
+        incomplete = ", ".join(f"`{name}`" for name in sorted(set(self._own.metrics.incomplete)))
+        if incomplete:  # a scheduler or a callback may act on the metric
+            run.doubt(STATE_LOST, f"rank {run.rank} continues after step {run.step} without this epoch's earlier updates of {incomplete}")
         if lost:
             run.tuned(f"rank {run.rank} continues without {', '.join(lost)}, which Muster could not record in each step")
         self._logs.load(own["logs"])

@@ -92,6 +92,7 @@ class Fit:
             self._save_config_once(run, start)
             self._hooks.install(run, patches)
             self._batches.install(run, patches)
+            self._settings.follow_loader(run, adapters.first_world_size(), patches)  # after `Hooks`, which keeps a survivor's loader
             InPlace(trainer, self._batches, run).install(patches)
             patches.skip(trainer._callback_connector, "_attach_model_callbacks")
             patches.skip(trainer._signal_connector, "register_signal_handlers")  # Muster ends the run at a step

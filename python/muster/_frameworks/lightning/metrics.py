@@ -12,7 +12,8 @@ from typing import Any, Callable
 import torch
 
 from ..._objects import packing
-from ..._objects.held import ChangeDetector
+from ..._objects.copies import VALUE_BYTES_MAX
+from ..._objects.held import ChangeDetector, Held
 from ..._objects.ownership import PLAIN
 from ..._objects.packing import Packer
 from ..._objects.small_tensors import SmallTensors
@@ -28,7 +29,10 @@ Pack = Callable[[Any, Any], Any]  # as `Packer.pack`
 
 
 class Metrics:
-    """The metrics of this rank. The results of a validation need no record, because one that is cut short begins again."""
+    """The metrics of this rank. The results of a validation need no record, because one that is cut short begins again.
+
+    incomplete: after `load`, the names of the metrics that lack some of their updates
+    """
 
     def __init__(self, package: Package, trainer: Any, packer: Packer) -> None:
         from torchmetrics import Metric  # it comes with Lightning
@@ -41,9 +45,18 @@ class Metrics:
         self._metrics = {name: module for name, module in modules if isinstance(module, Metric)}
         self._small, self._detector = SmallTensors(), ChangeDetector()
         self._pickled: Any = None
+        self.incomplete: list[str] = []
 
     def objects(self) -> list[Any]:
         return list(self._metrics.values())
+
+    def why_too_large(self) -> str | None:
+        """Called after the first batch. A metric with a list, such as AUROC, is taken to grow as much in each batch of the epoch."""
+        for name, metric in self._metrics.items():
+            for value in (getattr(metric, key) for key in metric._defaults if metric._update_count):
+                if Held(value).size * (self._trainer.num_training_batches if isinstance(value, list) and value else 1) > VALUE_BYTES_MAX:
+                    return f"the metric `{name}` gathers over {VALUE_BYTES_MAX >> 10} KiB in an epoch, which is too much to record in each step"
+        return None
 
     def read_ahead(self) -> None:
         """A backward pass on a GPU follows, in which a record is written."""
@@ -98,6 +111,7 @@ class Metrics:
         """Returns the names of what is lost."""
         trainer = self._trainer
         lost = [name for name, saved in state["metrics"].items() if name in self._metrics and not self._load_metric(name, saved)]
+        self.incomplete = [name for name in lost if state["metrics"][name].get("_update_count")]
         trainer.fit_loop.epoch_loop.val_loop._results.clear()
         trainer.fit_loop.epoch_loop.val_loop._results.dataloader_idx = None
         self._results.clear()
@@ -143,7 +157,9 @@ class Metrics:
             for key, reduction in metric._reductions.items():
                 packed = state["metrics"][name][key]
                 own, join = getattr(metric, key), JOINS.get(getattr(reduction, "__name__", ""))
-                if not packing.is_ticket(packed) and (join or isinstance(own, list)):
+                if packing.is_ticket(packed):
+                    self.incomplete += [name] if state["metrics"][name].get("_update_count") else []
+                elif join or isinstance(own, list):
                     setattr(metric, key, join(own, packing.unpack(packed)) if join else own + packing.unpack(packed))
 
     def empty(self) -> None:
@@ -153,6 +169,7 @@ class Metrics:
                 vars(result).update({name: torch.zeros_like(getattr(result, name)) for name in result._defaults})
         for metric in self._metrics.values():
             metric.reset()
+        self.incomplete = []
 
 
 def _fields(metric: Any) -> tuple[str, ...]:

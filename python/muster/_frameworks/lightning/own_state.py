@@ -28,7 +28,7 @@ class OwnState:
 
     def __init__(self, package: Package, trainer: Any) -> None:
         self._trainer, self._packer = trainer, packing.Packer()
-        self._metrics = Metrics(package, trainer, self._packer)
+        self.metrics = Metrics(package, trainer, self._packer)
         self._package, self._owners = package, _owners(package, trainer)
         monitors = {label: each for label, each in self._owners.items() if _is_monitor(package, each)}
         self._attributes = [Attributes(label, each, _unrecorded(package, each), self._packer) for label, each in monitors.items()]
@@ -50,7 +50,7 @@ class OwnState:
             {**own, "hparams": module.hparams, "trainer": trainer, **data},
             models=[module],
             optimizers=trainer.optimizers,
-            restored=[*(config.scheduler for config in trainer.lr_scheduler_configs), *self._metrics.objects()],
+            restored=[*(config.scheduler for config in trainer.lr_scheduler_configs), *self.metrics.objects()],
             ignored={**dict.fromkeys(own, MANAGED), "trainer": ("accumulate_grad_batches", "should_stop")},
             settings=["trainer"],
         )
@@ -58,14 +58,14 @@ class OwnState:
     def read_ahead(self) -> None:
         """A backward pass on a GPU follows. The records until the commit take these copies, and so need not wait for it."""
         self.buffers.read_ahead()
-        self._metrics.read_ahead()
+        self.metrics.read_ahead()
         for value in self.outputs.values() if isinstance(self.outputs, dict) else ():
             packing.read_ahead(value)
 
     def state(self) -> dict[str, Any]:
         outputs = self.outputs.items() if isinstance(self.outputs, dict) else ()
         return {
-            "metrics": self._metrics.pickled(),
+            "metrics": self.metrics.pickled(),
             "attributes": {each.label: each.state() for each in self._attributes},
             "datamodule": self._datamodule.state_dict() if self._datamodule else None,
             **self.buffers.state(),
@@ -95,11 +95,11 @@ class OwnState:
             load_into(vars(self._owners[label]), state["attributes"][label], MANAGED)
         self.script.load()
         self.buffers.load(state)
-        lost = self._metrics.load(state["metrics"]) + self._load_outputs(state["outputs"])
+        lost = self.metrics.load(state["metrics"]) + self._load_outputs(state["outputs"])
         if state.get("gained"):
-            self._metrics.empty()
+            self.metrics.empty()
         for other in state.get("absorbed", ()):
-            self._metrics.absorb(other)
+            self.metrics.absorb(other)
         return lost
 
     def _load_outputs(self, saved: dict[str, tuple[Any, Any]] | None) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 import warnings
 from pathlib import Path
@@ -117,7 +118,7 @@ class LightningSnapshots:
         return ScriptObjects(roots, True, other_models(module, trainer.callbacks, []))
 
     def _begin(self, plain: Method) -> None:
-        self._metrics = Metrics(self._package, self._trainer, Packer())
+        self._metrics = Metrics(self._package, self._trainer, Packer(bytes_max=math.inf))
         self.snapshots.watch(self._objects)
         plain()
         self.snapshots.hooks_are_set()
@@ -149,7 +150,7 @@ class LightningSnapshots:
         self.batches.resume(record["passes"], within_pass=True)
         self.batches.count_from(loop.batch_progress.current.ready)
         for name in self._metrics.load(record["metrics"]):
-            rank.say_for_all(f"the metric `{name}` is too large for a snapshot, so it covers only the rest of this epoch")
+            rank.say_for_all(f"the metric `{name}` is not in the snapshot, so it covers only the rest of this epoch")
         self.snapshots.resumed()
 
     def write(self, folder: Path) -> dict[str, Any]:

@@ -12,6 +12,8 @@ from typing import Any
 
 import torch
 
+from ... import adapters
+from ..._groups.spread import gather
 from ..._patching import Patches
 from ..._patching.compiler import uncompiled
 from ..._tensors import readback
@@ -38,7 +40,7 @@ class Steps:
         self._automatic = trainer.lightning_module.automatic_optimization
         self._wants_batch = any(package.is_scripts(each, "on_train_batch_end") for each in (trainer.lightning_module, *trainer.callbacks))
         self.finished = self.repeats_epoch_start = False
-        self._open = False
+        self._open, self._is_first_batch = False, not run.step
         self._global_step = self._count = self._uncommitted = 0
         self._losses: list[Any] = []
         self._ahead: list[Any] = []  # the same, but with that of the batch whose update is to come
@@ -117,6 +119,8 @@ class Steps:
 
     def _end_batch(self, outputs: Any) -> None:
         run = self._run
+        if self._is_first_batch:
+            self._check_metrics()
         self._count += 1
         if outputs and outputs.get("loss") is not None:
             self._losses.append(outputs["loss"])
@@ -130,6 +134,13 @@ class Steps:
         self._own.pin()
         self._open = self._batches.repeats_last = False
         self._uncommitted = 0
+
+    def _check_metrics(self) -> None:
+        """A snapshot has room for any metric. The ranks decide together, because the level is fixed once one of them has committed."""
+        self._is_first_batch = False
+        reason = next(filter(None, gather(self._own.metrics.why_too_large())), None)
+        if reason and not self._trainer.reload_dataloaders_every_n_epochs:  # with which a restart would have no snapshots
+            adapters.restart_as_whole(reason)
 
     def _mean_loss(self, losses: list[Any]) -> float | None:
         """Lightning has divided each by the number of batches that it accumulates."""
