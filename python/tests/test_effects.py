@@ -18,8 +18,10 @@ from muster._agent import watch
 from muster._frameworks.rewritten.inventory import Inventory
 from muster._launch import blocked
 from muster._launch.effects import Effects
+from muster._launch.footprint import HOOKS_VARIABLE
 from muster._launch.host import HostNotes
 from muster._launch.prelude import _seed_generators
+from muster._launch.sources import Sources
 from muster._launch.spare import OutsideGuard
 from muster._objects import late_changes
 from muster._recovery import levels, own_errors
@@ -36,11 +38,12 @@ def host(tmp_path, monkeypatch):
 
 
 @contextlib.contextmanager
-def prelude(host, resumes=False, is_spare=False, lines=None, size=2, generation=None):
+def prelude(host, resumes=False, is_spare=False, lines=None, size=2, generation=None, step=0):
     def give_up(reason):
         raise InterruptedError(reason)
 
-    effects = Effects(host, None, generation or time.monotonic_ns(), size, resumes or is_spare, [].append if lines is None else lines.append)
+    say = [].append if lines is None else lines.append
+    effects = Effects(host, None, generation or time.monotonic_ns(), size, resumes or is_spare, say, step=step)
     guard = OutsideGuard(give_up) if is_spare else None
     try:
         yield effects
@@ -184,6 +187,39 @@ def test_at_another_world_size_each_rank_writes_its_files_again_and_runs_the_sam
                 assert (effects.start.repeats, effects.start.skips) == (generation > 1, generation == 3)
 
 
+def test_a_prelude_with_effects_clears_only_what_preludes_have_written(host, tmp_path, monkeypatch):
+    monkeypatch.setenv(HOOKS_VARIABLE, f"25:{tmp_path}")
+    now = [time.time()]
+    monkeypatch.setattr(time, "time", lambda: now[0])
+
+    def write(name):
+        Path(name).parent.mkdir(exist_ok=True)
+        with open(name, "a") as file:
+            file.write("x")
+        os.utime(name, (now[0] + 10, now[0] + 10))
+        now[0] += 20
+
+    trained = []
+    for generation, size in enumerate((3, 2, 4, 1), 1):
+        with prelude(host, resumes=generation > 1, size=size, generation=generation, step=len(trained)) as effects:
+            effects.trained.prelude_begins()
+            if os.path.exists("out"):
+                shutil.rmtree("out")
+            os.makedirs("out")
+            shards = [f"out/shards/{rank}" for rank in range(size)]
+            for name in shards:
+                write(name)
+            assert tree() == dict.fromkeys([*shards, *trained], b"x")
+            if size == 4:  # this prelude is cut short
+                continue
+            effects.trained.prelude_ends(stores=True)
+        trained.append(f"out/checkpoint-{generation}/weights")
+        write(trained[-1])
+    with prelude(host):
+        shutil.rmtree("out")
+    assert not os.path.exists("out")
+
+
 def test_all_ranks_of_a_resumed_run_have_their_effects(host):
     for rank in range(2):
         with prelude(host, resumes=True, generation=7):
@@ -210,6 +246,19 @@ def test_a_later_process_imports_a_module_as_it_was(host, monkeypatch):
         del sys.modules["edited_loss"]
     assert penalties == [0.0, 0.0, 500.0]
     assert len(lines) == 1 and "edited_loss.py has changed since the run began" in lines[0]
+
+
+def test_a_new_host_gets_large_sources_as_they_were(host, tmp_path):
+    source = f"WEIGHTS = {os.urandom(1 << 20).hex()!r}".encode()
+    Path("large.py").write_bytes(source)
+    with prelude(host) as effects:
+        effects.sources.read("large.py")
+        packed = effects.sources.packed()
+    Path("large.py").write_text("WEIGHTS = None")
+    (tmp_path / "new").mkdir()
+    sources = Sources(HostNotes(tmp_path / "new" / "n1.sock"), True, packed, [].append)
+    sources.end()
+    assert len(sources.read("large.py")) == len(source)
 
 
 def test_a_later_process_reads_a_configuration_file_as_it_was(host):

@@ -17,6 +17,7 @@ from .own_output import OwnOutput
 from .record import Record
 from .saved_files import SavedFiles
 from .sources import Sources
+from .trained_files import TrainedFiles
 
 LAST_START = "last start"
 NEEDS_EFFECTS = "the script needs its effects"
@@ -78,7 +79,7 @@ class Effects:
         if former is None or former.generation < self.start.generation:
             host.note(LAST_START, json.dumps(self.start).encode())
         self._is_known_here = former is not None
-        skips = self.start.skips and not host.has(NEEDS_EFFECTS)
+        self.skips = skips = self.start.skips and not host.has(NEEDS_EFFECTS)
         native = [NativeFile(*each) for each in first.native] if step else []
         self._saved = SavedFiles(native, step, say)
         for file in native:
@@ -86,7 +87,8 @@ class Effects:
                 host.note(f"rewritten {file.path}")
         self.sources = Sources(host, self.start.repeats, record.sources if record else b"", say)
         self._folders, self.own_output = Folders(first, say), OwnOutput(host, first.absent, say)
-        self.files = RunFiles(host, self.sources, self._folders, self.start.began if skips else None)
+        self.trained = TrainedFiles(step if resumes else 0, say)
+        self.files = RunFiles(host, self.sources, self._folders, self.trained, self.start.began if skips else None)
         self.children = Children(host, skips)
         self.writes = None if record else NativeWrites()
         self._has_ended = False

@@ -24,6 +24,7 @@ from .folders import Folders
 from .host import HostNotes
 from .paths import is_scratch, is_temporary, is_within, temporary_folder
 from .sources import SETTINGS, Sources
+from .trained_files import TrainedFiles
 
 SLACK_SECONDS = 2.0  # of a file's times
 
@@ -36,8 +37,8 @@ class RunFiles:
     has_skipped: a call of the script has been left out
     """
 
-    def __init__(self, host: HostNotes, sources: Sources, folders: Folders, since: float | None) -> None:
-        self._host, self._sources, self._folders, self._since = host, sources, folders, since
+    def __init__(self, host: HostNotes, sources: Sources, folders: Folders, trained: TrainedFiles, since: float | None) -> None:
+        self._host, self._sources, self._folders, self._trained, self._since = host, sources, folders, trained, since
         self._pid = os.getpid()
         self._emptied: set[str] = set()
         self._diverted: list[tuple[BinaryIO, str, Callable[[], Any]]] = []
@@ -48,7 +49,9 @@ class RunFiles:
             patches.wrap(module, "open", self._open)
         patches.wrap(torch, "save", self._save)
         patches.wrap(os, "mkdir", self._mkdir)
-        if since is not None:
+        if since is None:
+            patches.wrap(shutil, "rmtree", self._clear)
+        else:
             for owner, name in ((os, "remove"), (os, "unlink"), (os, "rmdir"), (shutil, "rmtree")):
                 patches.wrap(owner, name, self._remove)
             for name in ("rename", "replace"):
@@ -134,6 +137,11 @@ class RunFiles:
         if named.get("dir_fd") is not None or not self._is_the_runs(self._path(path)):
             plain(path, *arguments, **named)
 
+    def _clear(self, plain: Callable[..., None], path: Any, *arguments: Any, **named: Any) -> None:
+        tree = None if named.get("dir_fd") is not None else self._path(path)
+        if not (tree and self._trained.clear(tree)):
+            plain(path, *arguments, **named)
+
     def _rename(self, plain: Callable[..., None], src: Any, dst: Any, **named: Any) -> None:
         """A script may move the former output aside, or put a finished file in its place."""
         source, target = (None, None) if named else (self._path(src), self._path(dst))
@@ -148,10 +156,13 @@ class RunFiles:
         whole = None if named.get("dir_fd") is not None else self._path(path)
         if not whole:
             plain(path, *arguments, **named)
-        elif not (self._folders.follows_former(whole) or (os.path.isdir(whole) and self._is_the_runs(whole))):
+        elif not (self._folders.follows_former(whole) or self._is_kept_folder(whole)):
             plain(path, *arguments, **named)
             self._folders.made(whole)
             self.made.update([] if self._since is None else [whole])
+
+    def _is_kept_folder(self, path: str) -> bool:
+        return os.path.isdir(path) and (path in self._trained.folders or self._is_the_runs(path))
 
 
 def _named(opened: Any, name: Any) -> Any:

@@ -19,7 +19,7 @@ from .._patching import Patches
 from .host import HostNotes
 from .paths import is_scratch
 
-PACKED_BYTES_MAX = 400_000  # for other hosts
+PACKED_BYTES_MAX = 4 << 20  # for other hosts; with the recorded collectives, the sources have to fit into a value of the store
 SETTINGS = (".json", ".yaml", ".yml", ".toml", ".ini", ".cfg", ".conf", ".gin", ".env")
 SETTINGS_MAX, SETTINGS_BYTES_MAX = 64, 256 << 10
 READS_MAX = 8  # reads of one file; a script that reads it more often waits for it to change
@@ -84,7 +84,11 @@ class Sources:
     def packed(self) -> bytes:
         """Returns the compressed sources, or no bytes if they are too large."""
         packed = zlib.compress(pickle.dumps(self._read), 1)
-        return packed if len(packed) <= PACKED_BYTES_MAX else b""
+        if len(packed) <= PACKED_BYTES_MAX:
+            return packed
+        size = f"over {PACKED_BYTES_MAX >> 20} MiB when compressed"
+        self._say(f"a new host reads the script's code and configuration files as they are then, since they take {size}; do not edit them")
+        return b""
 
     def _get_code(self, plain: Callable[..., Any], loader: Any, name: str) -> Any:
         path = loader.path

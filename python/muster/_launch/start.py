@@ -7,8 +7,6 @@ import contextlib
 import enum
 import functools
 import os
-import shutil
-import tempfile
 import threading
 import time
 from collections.abc import Callable, Collection, Mapping
@@ -84,9 +82,9 @@ class Start:
             worker.begin_attempt(form)
             muster_launchers.begin(when_imported)
         self.effects = Effects(self._host, record, form["generation"], form["worldSize"], resumes, say, self._first, form.get("startStep", 0))
-        if resumes and not self.effects.start.skips:
-            self.prelude.patches.wrap(shutil, "rmtree", self._remove_tree)
         if self.way is Way.TOGETHER:
+            if form["localRank"] == 0 and not self.effects.skips:
+                self.effects.trained.prelude_begins()
             self._recorder = Recorder(self.prelude.patches)
         else:
             own = self.record.own_results[form["rank"] % len(self.record.own_results)]
@@ -153,12 +151,6 @@ class Start:
             worker.enter_fake_group()
 
     # ---- while the prelude runs
-
-    def _remove_tree(self, plain: Callable[..., Any], path: Any, *arguments: Any, **named: Any) -> Any:
-        """A script that clears its output folder at its start does so again at a resume, a reload or another world size."""
-        if os.path.isdir(path) and not os.path.abspath(os.fsdecode(path)).startswith(os.path.join(tempfile.gettempdir(), "tmp")):
-            self._worker.say(f"the script deletes {path} again in a new process, with all that this run has written there", anywhere=True)
-        return plain(path, *arguments, **named)
 
     def init_process_group(self) -> None:
         """Makes the default group for the script's own code, also after the prelude."""
@@ -238,6 +230,7 @@ class Start:
         self._worker.prepare(sharded)
         self._worker.connect()
         outcomes = gather(self._outcome._replace(own_results=self._recorder.own_results, footprint=footprint, writes=writes))
+        self.effects.trained.prelude_ends(stores=self.prelude.place.rank == 0)
         record = Record.of(self._worker.form["generation"], self.prelude.place, outcomes, self._recorder.results)
         seconds = time.monotonic() - self._began
         self.record = record._replace(began=self.effects.start.began, seconds=seconds, sources=self.effects.sources.packed())
