@@ -25,6 +25,7 @@ from muster._frameworks.rewritten.rewriting import rewrite
 from muster._launch import unadapted
 from muster._objects import whole_copies
 from muster._position.reading_wait import ReadingWait
+from muster._recovery import own_saves
 from muster._state.running_statistics import Statistics
 
 SET_UP = """
@@ -426,6 +427,38 @@ for batch in loader:
     with pytest.raises(ValueError, match=r"checkpoint_3 \(3\) already exists"):
         play(text, Session(survives), 2)
     assert earlier.exists()
+
+
+@pytest.mark.parametrize(("place", "is_torn", "step"), [("storage", False, 3), ("storage", True, 0), ("memory", False, 0)])
+@pytest.mark.parametrize("folder", ["", "'checkpoints/last'"])
+def test_the_step_of_a_checkpoint_for_load_state_is_known_with_sgd(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, folder: str, place: str, is_torn: bool, step: int
+) -> None:
+    text = "import os\noptimizer = torch.optim.SGD(model.parameters(), lr=0.1)" + ACCELERATE + f"""
+accelerator.project_configuration.set_directories(".")
+accelerator.project_configuration.automatic_checkpoint_naming = {not folder}
+if os.path.exists("checkpoints"):
+    accelerator.load_state({folder})
+for batch in loader:
+    {STEP}
+    accelerator.save_state({folder})
+    mark()
+"""
+    found = []
+
+    def compare(run: Any, find_own_step: Any, **_: Any) -> None:
+        if run.step:
+            for file in tmp_path.glob("checkpoints/*/model*") if is_torn else ():
+                file.write_bytes(b"")
+            found.append(find_own_step())
+
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("muster._frameworks.rewritten.state.prefer_newer_in_place", compare)
+    monkeypatch.setattr(own_saves, "current", own_saves.OwnSaves(tmp_path))
+    session = Session(survives=False)
+    session.form, session.will_be_restored = {"restoreFrom": place}, lambda: True
+    play(text, session, 2)
+    assert found == [step]
 
 
 def test_a_loop_in_another_module_takes_a_decorator(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -52,6 +52,10 @@ class Framework:
         self.run, self._count_file = run, "" if run.rank else os.path.join(run._agent.folder, "logged")
         run.skipping.loss_ahead = self.losses.value
 
+    def own_step(self) -> int:
+        """Returns the step of the checkpoint that the script has asked the framework to load, if this run has saved it; else 0."""
+        return 0
+
     def restored(self) -> None:
         """Called after the state is restored."""
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
+import re
 import shutil
 from collections.abc import Iterator
 from typing import Any, Callable
@@ -15,6 +17,7 @@ from ... import _private_names, adapters
 from ..._agent import script
 from ..._patching import LASTING
 from ..._private_names.accelerate import LOOPS, NAMES
+from ..._recovery import own_saves
 from ...run import Run
 from .. import accelerate_state
 from . import passes
@@ -23,6 +26,7 @@ from .inventory import Inventory, parts_of
 
 REPLICATED = (DistributedType.NO, DistributedType.MULTI_CPU, DistributedType.MULTI_GPU)
 CALLS = "_muster_calls"  # an accelerator's attribute: the calls of the set-up whose effect depends on the rank, by method
+OF_RANK_0 = ("model", "pytorch_model", "optimizer")  # how the first files of a checkpoint begin
 
 
 def install() -> None:
@@ -67,6 +71,7 @@ class OnAccelerate(Framework):
         self._calls = vars(owner).setdefault(CALLS, {})
         self._rank = vars(owner.state)["process_index"]
         self._has_recovered = False
+        self._left_out: Any = None  # the script's last call of `load_state`, which Muster's state takes the place of
         self._foreign = self._checkpoints()  # the checkpoints that existed before the run's first step
 
     def divides_loss(self) -> bool:
@@ -111,8 +116,19 @@ class OnAccelerate(Framework):
             _rebind(loader, run)
         self._rank, self._has_recovered = run.rank, run.step > 0
         loads = self._calls.pop("load_state", [])
+        self._left_out = loads[-1][0] if loads else None
         for again, _ in ([] if run.step else loads) + ([] if owner.trackers else self._calls.get("init_trackers", [])):
             again()
+
+    def own_step(self) -> int:
+        """The checkpoint is not loaded, and SGD would have no count, so the step is noted at each save."""
+        call, saves = self._left_out, own_saves.current
+        folder = call and (next(iter(call.args[1:]), None) or call.keywords.get("input_dir") or self._newest_checkpoint())
+        return (saves.step_of(_version_of(folder)) or 0) if folder and saves else 0
+
+    def _newest_checkpoint(self) -> str | None:
+        numbers = [int(name.rpartition("_")[2]) for name in self._checkpoints() if re.fullmatch(r"checkpoint_\d+", name)]
+        return os.path.join(self.owner.project_dir, "checkpoints", f"checkpoint_{max(numbers)}") if numbers else None
 
     def restored(self) -> None:
         for optimizer in self.owner._optimizers:
@@ -148,12 +164,22 @@ class OnAccelerate(Framework):
             owner.wait_for_everyone()
         saved = plain(*arguments, **named)
         self._foreign = sorted({*self._foreign} & {*self._checkpoints()})  # `total_limit` may have deleted some
+        if self.run and self.run.rank == 0 and own_saves.current and isinstance(saved, (str, os.PathLike)):
+            own_saves.saved(_version_of(saved), (own_saves.current.first_step or 0) + self.run.step)
         return saved
 
     def _checkpoints(self) -> list[str]:
         """The checkpoints that Accelerate has named automatically."""
         folder = os.path.join(self.owner.project_dir or "", "checkpoints")
         return os.listdir(folder) if self.owner.project_configuration.automatic_checkpoint_naming and os.path.isdir(folder) else []
+
+
+def _version_of(folder: Any) -> str:
+    """Names a checkpoint. A later save into its folder changes the name, even if that save is cut short."""
+    path, changed_ns = os.path.realpath(os.path.expanduser(folder)), 0
+    with contextlib.suppress(OSError):
+        changed_ns = sum(os.stat(os.path.join(path, name)).st_mtime_ns for name in os.listdir(path) if name.startswith(OF_RANK_0))
+    return f"{path} {changed_ns}"
 
 
 def _rebind(part: Any, run: Run) -> None:

@@ -19,6 +19,7 @@ from ..._objects.script_state import ScriptState
 from ..._objects.whole import UnkeepableError
 from ..._patching import Patches
 from ..._recovery import ending, own_saves
+from ..._snapshots.client import STORAGE
 from ..._state.perrank import Early, PerRank, _is_metric, _Metric
 from ..._state.plain import PlainState
 from ..._state.validation import StateError
@@ -99,6 +100,10 @@ class LoopState:
     def _count(self) -> int:
         return max(map(count_in, self.inventory.optimizers))
 
+    def _own_step(self, run: Run) -> int:
+        """A snapshot in memory is recent, and resumes more exactly than the script would."""
+        return max(self._own_count, self.framework.own_step() if run.form.get("restoreFrom") == STORAGE else 0)
+
     def _check_models(self) -> None:
         inventory = self.inventory
         for objection in filter(None, map(ddp.objection, self._wrappers)):
@@ -151,7 +156,7 @@ class LoopState:
         current: returns a record once the loop runs, else None"""
         inventory = self.inventory
         self.framework.join(run)
-        prefer_newer_in_place(run, lambda: self._own_count, counts_from_own=True)
+        prefer_newer_in_place(run, lambda: self._own_step(run), counts_from_own=True)
         self._patches = Patches()
         own_saves.watch_torch_save(self._patches, self._count)
         for parameter, flag in zip(inventory.parameters, self._trainable):
