@@ -82,7 +82,7 @@ class ResumeRehearsalTest {
 
   @Test
   void givenChangedFiles_whenTheRehearsalIsInterrupted_thenTheyAreLeftAsFound() throws IOException {
-    var hold = Files.createFile(outputFolder.resolve("hold"));
+    final var hold = Files.createFile(outputFolder.resolve("hold"));
     var check = start(SCRIPT, "wrapped", "" + outputFolder);
     var last = outputFolder.resolve("last.pt");
     check.await("a save", () -> Optional.of(last).filter(file -> file.toFile().length() > 0));

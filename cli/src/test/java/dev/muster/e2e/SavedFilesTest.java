@@ -280,7 +280,7 @@ class SavedFilesTest {
     first.awaitStep(10);
     ProcessTable.signal(first.pid(), "TERM");
     first.awaitExit();
-    long last = numbers("steps.log").getLast();
+    final long last = numbers("steps.log").getLast();
     finish();
     assertSucceeds(named(name, 0, flags));
 
