@@ -38,13 +38,14 @@ class TrainedFiles:
 
     def prelude_ends(self, stores: bool) -> None:
         if self._noted is not None:
-            run_note(NOTE).write(json.dumps([[*self._noted, [self._began, time.time()]], None, None]).encode(), stores)
+            preludes = [*self._noted, [self._began, time.time()]]
+            run_note(NOTE).write(json.dumps([preludes, None, None]).encode(), stores)
 
     def _earlier(self) -> list[list[float]]:
         """Returns when each earlier prelude began and ended. No work has followed one that was cut short at this same step."""
         note = run_note(NOTE).read() if self._step else None
         whole, began, step = json.loads(note) if note else ([], None, None)
-        return [*whole, *([[began, self._began]] if step == self._step else [])]
+        return [*whole, [began, self._began]] if began is not None and step == self._step else whole
 
     def clear(self, tree: str) -> bool:
         """Deletes all but the files of training. Returns False, and deletes nothing, if the tree has no such file."""

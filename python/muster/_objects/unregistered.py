@@ -48,12 +48,12 @@ class _Found(NamedTuple):
     """An object before the first step of an entry.
 
     get: returns the object, if it still exists
-    count: of a scheduler, how often it has been advanced
+    advances: how often a scheduler has been advanced
     may_be_current: the object has outlived the recovery, or the script may have rebuilt it
     """
 
     get: Callable[[], Any]
-    count: int | None
+    advances: int | None
     may_be_current: bool
 
 
@@ -124,7 +124,7 @@ class UnregisteredState:
 
     def _is_lost(self, found: _Found) -> bool:
         """A scheduler that counts each step has begun again if it has counted only the steps of this entry."""
-        has_begun_again = found.count == 0 and (attributes_of(found.get()) or {}).get("last_epoch") == self._steps > 1
+        has_begun_again = found.advances == 0 and (attributes_of(found.get()) or {}).get("last_epoch") == self._steps > 1
         return has_begun_again or not found.may_be_current
 
     def _watched(self, outer: loop_variables.Outer) -> dict[str, Any]:

@@ -95,7 +95,7 @@ class Progress:
 def _membership(generation: int) -> Membership:
     """The process ends with its generation."""
     address = os.environ.get("MASTER_ADDR", ""), os.environ.get("MASTER_PORT", "")
-    rank, size = int(os.environ.get("RANK", 0)), int(os.environ.get("WORLD_SIZE", 1))
+    rank, size = int(os.environ.get("RANK", "0")), int(os.environ.get("WORLD_SIZE", "1"))
     return Membership(generation, rank, size, 0, lambda: (address[0], int(address[1]), str(generation)), threading.Event().wait)
 
 
