@@ -1,6 +1,6 @@
 """Leaves the user's files as a rehearsal has found them.
 
-Before a rank changes a file of the user's, the file is moved to a hidden folder of its file system, and the script gets a stand-in.
+Before a rank changes a file of the user's, the file is moved to a hidden folder of its file system, and the script gets a placeholder.
 The ranks note each change in one log. After the rehearsal, the Java class UserFiles runs this module as a program, which undoes
 the log from its end. No content is deleted: the files that the rehearsal has written are set aside.
 
@@ -202,21 +202,21 @@ class Changes:
                 self._log.add(USERS, target)
 
     def _keep(self, path: str, copies: bool = False) -> None:
-        """copies: the stand-in needs the content, as for an append"""
+        """copies: the placeholder needs the content, as for an append"""
         problem = None
         for place in _places(path, self._root, self._working):
             kept = f"{place}/before/{len(self._log.entries)}{path}"
             try:
                 self._log.add(KEPT, path, kept, place)
                 _make_parents(kept, place)
-                _make_stand_in(path, f"{place}/stand-in", copies)
+                _make_placeholder(path, f"{place}/placeholder", copies)
                 posix.rename(path, kept)
             except OSError as error:
                 problem = error
-                _discard(f"{place}/stand-in")
+                _discard(f"{place}/placeholder")
                 _prune(kept, place)
             else:
-                posix.rename(f"{place}/stand-in", path)
+                posix.rename(f"{place}/placeholder", path)
                 self._log.add(OWN, path)
                 return
         raise PermissionError(f"the rehearsal cannot keep {path}, so the script may not change it: {problem}; give it a scratch output folder")
@@ -250,7 +250,7 @@ def undo(root: str) -> tuple[list[str], list[str]]:
         os.unlink(os.path.join(root, LOG))
     for kind, _, kept, place in log.entries:
         if kind == KEPT:
-            _discard(f"{place}/stand-in")
+            _discard(f"{place}/placeholder")
             _prune(kept, place)
     return sorted(filter(os.path.isdir, (f"{place}/written" for place in places))), problems
 
@@ -288,22 +288,22 @@ def _make_parents(path: str, place: str) -> None:
             raise PermissionError(f"{folder} belongs to another user")
 
 
-def _make_stand_in(path: str, stand_in: str, copies: bool) -> None:
+def _make_placeholder(path: str, placeholder: str, copies: bool) -> None:
     status = os.lstat(path)
-    _discard(stand_in)
+    _discard(placeholder)
     if stat.S_ISDIR(status.st_mode):
-        posix.mkdir(stand_in, stat.S_IMODE(status.st_mode))
+        posix.mkdir(placeholder, stat.S_IMODE(status.st_mode))
         return
-    with sys.modules["_io"].open(stand_in, "xb") as target:
+    with sys.modules["_io"].open(placeholder, "xb") as target:
         if copies:
             with sys.modules["_io"].open(path, "rb") as source:
                 __import__("shutil").copyfileobj(source, target)
-    posix.chmod(stand_in, stat.S_IMODE(status.st_mode))
+    posix.chmod(placeholder, stat.S_IMODE(status.st_mode))
 
 
-def _discard(stand_in: str) -> None:
-    if os.path.lexists(stand_in):
-        (posix.rmdir if _is_folder(stand_in) else posix.unlink)(stand_in)
+def _discard(placeholder: str) -> None:
+    if os.path.lexists(placeholder):
+        (posix.rmdir if _is_folder(placeholder) else posix.unlink)(placeholder)
 
 
 def _discard_if_empty(path: str) -> bool:
