@@ -36,10 +36,13 @@ final class ListCommand implements Callable<Integer> {
     try {
       var found = RunChoice.of(run);
       var result = found.result().orElse(null);
-      return result == null
-          ? found.row(startedMs)
-          : new RunsTable.Row(
-              name, startedMs, FoundRun.word(result.state(), result.inDoubt()), result.steps(), 0);
+      if (result == null) {
+        return found.row(startedMs);
+      }
+      // A start that fails to resume has committed no step, but the saved step remains.
+      long step = Math.max(result.steps(), result.checkpointStep());
+      var state = FoundRun.word(result.state(), result.inDoubt());
+      return new RunsTable.Row(name, startedMs, state, step, 0);
     } catch (IOException | UserError unreadable) {
       return new RunsTable.Row(name, startedMs, "unreadable", 0, 0);
     }

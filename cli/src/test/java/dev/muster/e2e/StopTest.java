@@ -81,7 +81,7 @@ class StopTest {
     assertThat(table)
         .contains("run " + run.folder().run() + "  TRAINING", "workers 2/2 (at least 2)  spares 1");
     assertThat(table)
-        .containsPattern("n0 +UN +3/3 +0,1")
+        .containsPattern("n0 +up +3/3 +0,1")
         .containsPattern("(?m)^ +1  n0/[0-2] +n0 +" + run.rankPid(1) + " ");
     JsonNode json =
         new ObjectMapper()

@@ -15,7 +15,7 @@ import java.util.stream.Collectors;
 
 /** The screen of {@code muster status}. Pure. */
 public final class StatusTable {
-  private static final String NODE = "%-12s %-3s %7s  %-12s %9s  %s";
+  private static final String NODE = "%-12s %-5s %5s  %-12s %9s  %s";
   private static final String RANK = "%4s  %-12s %-12s %8s %9s %5s";
 
   private static final String PARENT = "%-12s %8s  %9s %9s";
@@ -40,7 +40,8 @@ public final class StatusTable {
     }
     lines.add("");
     lines.add(
-        Figures.format(NODE, "NODE", "ST", "SLOTS", "RANKS", "HEARTBEAT", "NOTE").stripTrailing());
+        Figures.format(NODE, "NODE", "STATE", "SLOTS", "RANKS", "HEARTBEAT", "NOTE")
+            .stripTrailing());
     status.nodes().forEach(node -> lines.add(node(node, ranksOf(node, job))));
     if (job != null && !job.ranks().isEmpty()) {
       lines.add("");
@@ -100,7 +101,7 @@ public final class StatusTable {
     return Figures.format(
             NODE,
             node.node(),
-            node.state(),
+            node.word(),
             processes(node, ranks) + "/" + node.slots(),
             ranks,
             age,

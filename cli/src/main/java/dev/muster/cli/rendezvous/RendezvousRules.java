@@ -200,7 +200,7 @@ final class RendezvousRules {
 
   private static String lost(Situation now) {
     if (now.holders().isEmpty()) {
-      return "its masters are gone";
+      return "its former masters have ended";
     }
     boolean one = now.seats(Verdict.GONE).size() == 1;
     return (one ? "the master on %s is gone" : "the masters on %s are gone")

@@ -281,9 +281,9 @@ class ConsoleTest {
             last failure  rank 1 (n0/1) lost: SIGKILL
             goodput  90.00 %
 
-            NODE         ST    SLOTS  RANKS        HEARTBEAT  NOTE
-            n0           UN      3/3  0,1              0.4 s
-            n1           DN      0/3  -                    -  end of file
+            NODE         STATE SLOTS  RANKS        HEARTBEAT  NOTE
+            n0           up      3/3  0,1              0.4 s
+            n1           down    0/3  -                    -  end of file
 
             RANK  WORKER       NODE              PID      STEP   LAG
                0  n0/0         n0                 71       120     0

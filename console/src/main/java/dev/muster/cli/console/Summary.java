@@ -17,6 +17,7 @@ import java.util.Locale;
 /** The last words of a run, from its result. Pure. */
 public final class Summary {
   private static final int RECOVERIES_SHOWN = 50; // a run of months may have thousands
+  private static final int DO_NOT_REQUEUE = 93;
   private static final int ANOMALIES_SHOWN = 5;
   private static final double OVERHEAD_FROM_SECONDS = 60; // a shorter run says little about it
   private static final int KIND_WIDTH = 7;
@@ -80,7 +81,8 @@ public final class Summary {
     overhead(result.overhead(), lines);
     anomalies(result, lines);
     firstCause(result.firstCause(), lines);
-    checkpoint(result, resume, lines);
+    var condition = exitCode == DO_NOT_REQUEUE ? "once the cause is removed, " : "";
+    checkpoint(result, condition + resume, lines);
     lines.add("  files               " + folder);
     return lines;
   }

@@ -232,7 +232,7 @@ public final class TopScreen {
               "  %4s  %-12s %-12s %8s %9s %5s %7s %7s",
               "RANK", "WORKER", "NODE", "PID", "STEP", "LAG", "OWN ms", "WAIT ms");
       case NODES ->
-          Figures.format("  %-16s %-3s %7s %9s  %s", "NODE", "ST", "SLOTS", "BEAT AGE", "NOTE");
+          Figures.format("  %-16s %-5s %7s %9s  %s", "NODE", "STATE", "SLOTS", "BEAT AGE", "NOTE");
       case EVENTS -> "  EVENTS, newest first (" + view.events().size() + ")";
     };
   }
@@ -287,9 +287,9 @@ public final class TopScreen {
     return view.nodes().stream()
         .map(node ->
             Figures.format(
-                "%-16s %-3s %3d/%-3d %9s  %s",
+                "%-16s %-5s %3d/%-3d %9s  %s",
                 node.node(),
-                node.state(),
+                node.word(),
                 node.workers(),
                 node.slots(),
                 Double.isFinite(node.beatAgeSeconds())

@@ -54,5 +54,10 @@ public record MasterSnapshot(
       int workers,
       double beatAgeSeconds,
       long incarnation,
-      String note) {}
+      String note) {
+    /** Returns the state for a person to read. */
+    public String word() {
+      return state.startsWith("U") ? "up" : "down";
+    }
+  }
 }

@@ -159,7 +159,7 @@ public final class ResumeRule {
         newest,
         newest.isUnreadable()
             ? "`muster checkpoints verify --deep` names damaged files. Repair the storage"
-            : "Undo the change to the script or its libraries");
+            : "Undo the change to the script, its arguments or its libraries");
   }
 
   private static Decision refuse(State state, String remedy) {
