@@ -92,9 +92,9 @@ final class S3SmallFiles implements SmallFiles {
   private IOException cannotFence(String verb) {
     return refusal(
         ("the object store %s %s, so two nodes could both begin a named run: place=%s; name a"
-                + " bucket of Google Cloud Storage as gs://BUCKET/PREFIX; otherwise use a store with"
-                + " conditional writes, such as Amazon S3, or a folder on NFS, Lustre or SMB, or run"
-                + " without --name")
+             + " bucket of Google Cloud Storage as gs://BUCKET/PREFIX; otherwise use a store with"
+             + " conditional writes, such as Amazon S3, or a folder on NFS, Lustre or SMB, or run"
+             + " without --name")
             .formatted(
                 verb, place.isGoogles() ? GcsHttpClient.PRECONDITION : "If-None-Match", place));
   }
