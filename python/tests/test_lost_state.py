@@ -247,6 +247,7 @@ def tree(depth):
 def test_state_that_is_farther_away_than_much_data_is_followed(monkeypatch, make):
     monkeypatch.setattr(Graph, "objects_max", 2000)
     monkeypatch.setattr(Graph, "data_objects_max", 1000)
+    monkeypatch.setattr("muster._objects.graph.is_scripts", lambda module: module == __name__)  # other tests would use up the limit
     deep, held = Holder(), Holder()
     chain = deep
     for _ in range(10):
