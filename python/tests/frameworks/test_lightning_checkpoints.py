@@ -19,6 +19,7 @@ from muster._agent import script
 from muster._frameworks import hooks
 from muster._frameworks.lightning import LightningAdapter, own_checkpoints
 from muster._groups import signing
+from muster._groups.meeting import Meeting
 from muster._recovery import progress, stop
 from muster._snapshots import choice, store
 from test_lightning import Job, ranks
@@ -81,7 +82,7 @@ def enter(level: str | None, job: Job, size: int, patches: contextlib.ExitStack)
         LightningAdapter(lightning.pytorch).install()
     elif level:
         os.environ["MUSTER_GENERATION"] = "1"
-        empty = mock.Mock(foreign_step=0, **{"load.return_value": None, "is_due.return_value": False})
+        empty = mock.Mock(foreign_step=0, meeting=Meeting(), **{"load.return_value": None, "is_due.return_value": False})
         empty.choice = mock.Mock(newest_step=0, **{"decide.return_value": choice.Decision(choice.OWN)})
         store.claim, store.unclaimed = lambda _: empty if level == FROM_MEMORY else None, lambda: None
         stop.enter, progress.reporter = mock.Mock(), mock.Mock()
