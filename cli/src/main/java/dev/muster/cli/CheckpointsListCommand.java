@@ -54,7 +54,7 @@ final class CheckpointsListCommand implements Callable<Integer> {
       rows.add(
           new CheckpointTable.Row(
               each.step(),
-              each.modifiedMs(),
+              catalog.savedMs(each),
               each.sizeBytes(),
               OptionalInt.empty(),
               CheckpointTable.SET_ASIDE,

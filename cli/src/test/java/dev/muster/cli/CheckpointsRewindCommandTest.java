@@ -11,6 +11,7 @@ import dev.muster.protocol.run.Progress;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.protocol.run.RunFolder;
 import dev.muster.state.storage.Catalog;
+import dev.muster.state.storage.CheckpointReader;
 import dev.muster.state.storage.CheckpointWriter;
 import dev.muster.state.storage.PosixStorage;
 import dev.muster.state.storage.SetAside;
@@ -22,6 +23,9 @@ import java.io.UncheckedIOException;
 import java.lang.foreign.Arena;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
@@ -100,6 +104,27 @@ class CheckpointsRewindCommandTest {
     assertThat(setAside()).containsExactly(100L, 200L);
     assertThat(execute("prune", run.root(), "--yes")).isZero();
     assertThat(storage.steps()).containsExactly(300L);
+  }
+
+  @Test
+  void givenRewindOnLaterDay_whenListed_thenEachTimeIsThatOfTheSave() throws IOException {
+    final var saved = Instant.ofEpochMilli(CheckpointReader.manifest(storage, 200).createdMs());
+    var written = Instant.parse("2020-02-02T02:02:02Z");
+    assertThat(execute("rewind", run.root(), "--to=100")).isZero();
+    Files.writeString(run.checkpoints().resolve("step-300/manifest.set-aside.g1.json"), "damaged");
+    setTime("step-300/shard-0.g1.safetensors", written);
+    for (var step : List.of("step-200", "step-300")) {
+      setTime(step + "/manifest.set-aside.g1.json", saved.plus(1, ChronoUnit.DAYS));
+    }
+
+    assertThat(execute("list", run.root())).isZero();
+    assertThat("" + said)
+        .containsPattern("200  " + saved.truncatedTo(ChronoUnit.SECONDS) + " .* set aside")
+        .containsPattern("300  " + written + " .* set aside");
+  }
+
+  private void setTime(String file, Instant time) throws IOException {
+    Files.setLastModifiedTime(run.checkpoints().resolve(file), FileTime.from(time));
   }
 
   @Test

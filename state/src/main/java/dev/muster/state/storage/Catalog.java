@@ -100,6 +100,22 @@ public final class Catalog {
     return all;
   }
 
+  /**
+   * Returns when a checkpoint that was set aside had been saved, in ms since 1970. Without a
+   * readable manifest, that is the time of its oldest file.
+   */
+  public long savedMs(SetAside checkpoint) throws IOException {
+    var manifest = StorageNames.setAside(checkpoint.series());
+    try {
+      return CheckpointReader.manifest(storage, checkpoint.step(), manifest).createdMs();
+    } catch (IOException unreadable) {
+      return storage.files(checkpoint.step()).stream()
+          .filter(file -> SetAside.isOf(checkpoint.series(), file.file()))
+          .mapToLong(CheckpointStorage.Stored::modifiedMs)
+          .reduce(checkpoint.modifiedMs(), Math::min);
+    }
+  }
+
   /** Sets the checkpoints of all other histories aside, and returns their steps. */
   public List<Long> setAsideOutside(History history) throws IOException {
     var steps = new ArrayList<Long>();

@@ -51,7 +51,11 @@ public final class CheckpointReader implements Closeable {
 
   /** Reads only the manifest, with the exceptions of {@link #open}. */
   public static Manifest manifest(CheckpointStorage storage, long step) throws IOException {
-    try (var file = storage.open(step, CheckpointStorage.MANIFEST)) {
+    return manifest(storage, step, CheckpointStorage.MANIFEST);
+  }
+
+  static Manifest manifest(CheckpointStorage storage, long step, String name) throws IOException {
+    try (var file = storage.open(step, name)) {
       var json = new byte[Math.toIntExact(file.sizeBytes())];
       file.read(0, MemorySegment.ofArray(json));
       var manifest = ManifestJson.decode(file.name(), json);
