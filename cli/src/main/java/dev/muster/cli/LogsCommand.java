@@ -13,7 +13,9 @@ import dev.muster.master.jmx.JobMXBean.RankRow;
 import dev.muster.protocol.run.FirstCause;
 import dev.muster.protocol.run.Result;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
@@ -62,7 +64,9 @@ final class LogsCommand implements Callable<Integer> {
   @Option(
       names = "--stream",
       paramLabel = "stdout|stderr",
-      description = "Show only this stream. Default: both.")
+      description =
+          "Show only this stream. Default: both, one after the other; of logs on this host, the"
+              + " one written last comes last.")
   private String stream;
 
   @Option(
@@ -101,12 +105,21 @@ final class LogsCommand implements Callable<Integer> {
     }
     var id = worker == null ? workerOfRank(found) : worker;
     var home = found.logs(id);
+    var names = stream == null ? List.of("stdout", "stderr") : List.of(stream);
     if (home.isPresent()) {
-      show(found, name -> new ByteTail(home.get().resolve(name + ".log"))::read);
+      Function<String, Path> log = name -> home.get().resolve(name + ".log");
+      show(found, byLastWrite(names, log), name -> new ByteTail(log.apply(name))::read);
     } else {
-      show(found, RemoteWorkerOutput.of(found, id)::stream);
+      show(found, names, RemoteWorkerOutput.of(found, id)::stream);
     }
     return ExitCodes.SUCCESS;
+  }
+
+  /** A log has no time for each line, so the streams cannot be merged. */
+  private static List<String> byLastWrite(List<String> names, Function<String, Path> log) {
+    return names.stream()
+        .sorted(Comparator.comparingLong(name -> log.apply(name).toFile().lastModified()))
+        .toList();
   }
 
   /** The folders of a named run that this host sees may be those of former masters. */
@@ -131,11 +144,11 @@ final class LogsCommand implements Callable<Integer> {
     return new RankHistory(folder.get()).worker(rank);
   }
 
-  private void show(FoundRun found, Function<String, Source> sources)
+  private void show(FoundRun found, List<String> names, Function<String, Source> sources)
       throws IOException, InterruptedException {
     var streams = new ArrayList<Stream>();
-    for (var name : stream == null ? new String[] {"stdout", "stderr"} : new String[] {stream}) {
-      streams.add(new Stream(sources.apply(name), new StreamLineBuffer()));
+    for (var name : names) {
+      streams.add(new Stream(name, sources.apply(name), new StreamLineBuffer()));
     }
     var pause = Interrupts.none();
     boolean ended;
@@ -143,6 +156,9 @@ final class LogsCommand implements Callable<Integer> {
       ended = !follow || found.result().isPresent();
       for (var next : streams) {
         show(next);
+        if (ended) { // An unfinished line must not follow the other stream.
+          screen.end(next.voice, "");
+        }
       }
     } while (!ended && !screen.closed() && pause.await(POLL_NS) == 0);
     streams.forEach(each -> screen.end(each.voice, ""));
@@ -154,15 +170,17 @@ final class LogsCommand implements Callable<Integer> {
     int read(byte[] piece) throws IOException;
   }
 
-  private record Stream(Source tail, StreamLineBuffer voice) {}
+  private record Stream(String name, Source tail, StreamLineBuffer voice) {}
 
-  private void show(Stream stream) throws IOException {
+  private void show(Stream shown) throws IOException {
     var piece = new byte[PIECE_BYTES];
-    for (int read = stream.tail.read(piece);
-        read > 0 && !screen.closed();
-        read = stream.tail.read(piece)) {
-      screen.say(stream.voice, "", piece, read, System.nanoTime());
+    int read = shown.tail.read(piece);
+    if (read > 0 && stream == null && !follow) {
+      spec.commandLine().getErr().println("muster: all of " + shown.name + ":");
     }
-    screen.look(stream.voice, "", System.nanoTime());
+    for (; read > 0 && !screen.closed(); read = shown.tail.read(piece)) {
+      screen.say(shown.voice, "", piece, read, System.nanoTime());
+    }
+    screen.look(shown.voice, "", System.nanoTime());
   }
 }
