@@ -44,6 +44,7 @@ class KubernetesCommandTest {
           --name=r --image=i --checkpoints=/d/../e --volume=c:/d     | on no writable --volume
           --name=r --image=i --checkpoints=d/r --volume=c:/d         | on no writable --volume
           --name=r --image=i --checkpoints=/d/r --volume=c:/d:ro     | on no writable --volume
+          --name=r --image=i --checkpoints=/d                        | --checkpoints /shared/r,
           --name=r --image=i --checkpoints=s3://b --volume=c         | CLAIM:/PATH
           --name=r --image=i --checkpoints=s3://b --memory=512m      | bad --memory
           --name=r --image=i --checkpoints=s3://b --user=me          | bad --user

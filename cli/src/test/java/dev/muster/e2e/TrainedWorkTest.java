@@ -171,7 +171,7 @@ class TrainedWorkTest {
   @Tag("gate")
   void givenEditOrMissingShards_thenTheRunRefuses_andResumesOnceThatIsUndone() throws Exception {
     int step = stopsAt("9");
-    assertThat(assertRefuses(93, "added-module")).contains("helper.weight", "rewind NAME --to 0");
+    assertThat(assertRefuses(93, "added-module")).contains("helper.weight", "rewind job --to 0");
     assertThat(assertRefuses(93, "unwrapped")).contains("now runs without Muster's state");
 
     Path shard;

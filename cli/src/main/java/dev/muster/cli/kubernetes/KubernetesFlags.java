@@ -101,7 +101,7 @@ public final class KubernetesFlags {
       List<String> runWords,
       Function<String, Token> tokens) {
     pod.check();
-    pod.requireShared(checkpoints);
+    pod.requireShared(checkpoints, run);
     var arguments =
         new ArrayList<>(
             selfTest

@@ -165,7 +165,7 @@ final class PodFlags {
   }
 
   /** Refuses a place for checkpoints at which the pods could not meet. */
-  void requireShared(String checkpoints) {
+  void requireShared(String checkpoints, String run) {
     if (checkpoints.contains("://")) {
       return;
     }
@@ -179,8 +179,9 @@ final class PodFlags {
         "--checkpoints "
             + checkpoints
             + " is on no writable --volume, so the pods would not find each other and would lose"
-            + " their checkpoints; use --volume CLAIM:/shared --checkpoints /shared/NAME, or"
-            + " s3://BUCKET/PREFIX");
+            + " their checkpoints; use --volume CLAIM:/shared --checkpoints /shared/"
+            + run
+            + ", or s3://BUCKET/PREFIX");
   }
 
   private static void require(boolean holds, String problem) {

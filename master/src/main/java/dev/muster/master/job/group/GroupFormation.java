@@ -133,7 +133,7 @@ public final class GroupFormation {
       return Optional.empty();
     }
     return switch (choice.afterFailure(startChoice().hasSavedState(), problem)) {
-      case ResumeRule.Decision.Refuse(var reason) -> Optional.of(reason);
+      case ResumeRule.Decision.Refuse refusal -> Optional.of(reasonOf(refusal));
       case ResumeRule.Decision.FromState _ -> Optional.empty();
       default -> leaveToScript();
     };
@@ -142,7 +142,7 @@ public final class GroupFormation {
   /** The older state that a failed load has left may have been lost since, with its host. */
   Optional<String> refusalOfStart() {
     boolean hasNoState = start.saved() == null && start.order().startStep() == 0;
-    var refusal = choice.refusalOfStepZero().filter(_ -> hasNoState);
+    var refusal = choice.refusalOfStepZero().filter(_ -> hasNoState).map(this::reasonOf);
     refusal.ifPresent(_ -> choice.forget());
     return refusal;
   }
@@ -150,7 +150,11 @@ public final class GroupFormation {
   private Optional<String> refusalOfLive(String problem) {
     var live = new ResumeRule.State(state.startStep(), List.of(problem));
     var decision = ResumeRule.decide(List.of(live), ResumeRule.Own.NONE, "");
-    return Optional.of(((ResumeRule.Decision.Refuse) decision).reason());
+    return Optional.of(reasonOf((ResumeRule.Decision.Refuse) decision));
+  }
+
+  private String reasonOf(ResumeRule.Decision.Refuse refusal) {
+    return refusal.reason(state.config().run());
   }
 
   /** The next group begins at step 0, where the script loads its own checkpoint. */

@@ -1,5 +1,6 @@
 package dev.muster.master.job.resume;
 
+import dev.muster.protocol.RunId;
 import dev.muster.protocol.local.RestoreProblem;
 import java.util.List;
 
@@ -30,8 +31,7 @@ public final class ResumeRule {
 
   private static final String KEPT =
       "The run stops instead of starting from step 0, and all saved state is kept. ";
-  private static final String START_OVER =
-      " and repeat the command, or start over with `muster checkpoints rewind NAME --to 0`";
+  private static final String START_OVER = " and repeat the command, or start over with ";
 
   /**
    * A snapshot or a checkpoint of Muster.
@@ -98,8 +98,13 @@ public final class ResumeRule {
     /** Nothing was saved. */
     record FromStepZero() implements Decision {}
 
-    /** End the run. The reason has the tag {@code REFUSED} or {@code WENT_BACK}. */
-    record Refuse(String reason) implements Decision {}
+    /** End the run. The two texts stand around the command that rewinds the run to step 0. */
+    record Refuse(String opening, String closing) implements Decision {
+      /** Returns the whole reason, which has the tag {@code REFUSED} or {@code WENT_BACK}. */
+      public String reason(RunId run) {
+        return opening + "`muster checkpoints rewind " + run + " --to 0`" + closing;
+      }
+    }
   }
 
   private ResumeRule() {}
@@ -135,10 +140,10 @@ public final class ResumeRule {
       return new Decision.Refuse(
           RestoreProblem.WENT_BACK.tagged(
               ("the script's own checkpoints were set back from step %d to step %d, but Muster has"
-                      + " saved step %d, which is kept. To go back to the script's checkpoint, run"
-                      + " `muster checkpoints rewind NAME --to 0` and repeat the command. To"
-                      + " continue from step %d, add --accept-changes")
-                  .formatted(own.formerStep(), own.step(), state.step(), state.step())));
+                   + " saved step %d, which is kept. To go back to the script's checkpoint, run ")
+                  .formatted(own.formerStep(), own.step(), state.step())),
+          " and repeat the command. To continue from step %d, add --accept-changes"
+              .formatted(state.step()));
     }
     return new Decision.FromState(index);
   }
@@ -170,6 +175,6 @@ public final class ResumeRule {
 
   private static Decision refuse(String cause, String remedy) {
     return new Decision.Refuse(
-        RestoreProblem.REFUSED.tagged(cause + ". " + KEPT + remedy + START_OVER));
+        RestoreProblem.REFUSED.tagged(cause + ". " + KEPT + remedy + START_OVER), "");
   }
 }

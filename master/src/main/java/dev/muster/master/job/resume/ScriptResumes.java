@@ -134,13 +134,14 @@ public final class ScriptResumes {
     return answer(asked, ResumeRule.decide(states, Own.NONE, ""));
   }
 
-  private static ResumeChosen answer(ResumeAsked asked, Decision decision) {
+  private ResumeChosen answer(ResumeAsked asked, Decision decision) {
     long ticket = asked.ticket();
     return switch (decision) {
       case Decision.FromState _ -> new ResumeChosen(ticket, Resume.STATE, "", false);
       case Decision.FromOwnCheckpoint(var why) -> new ResumeChosen(ticket, Resume.OWN, why, true);
       case Decision.FromStepZero _ -> new ResumeChosen(ticket, Resume.START, "", false);
-      case Decision.Refuse(var why) -> new ResumeChosen(ticket, Resume.REFUSE, why, false);
+      case Decision.Refuse refusal ->
+          new ResumeChosen(ticket, Resume.REFUSE, refusal.reason(job.config().run()), false);
     };
   }
 
@@ -159,8 +160,8 @@ public final class ScriptResumes {
     var refusal = Optional.of(problem).filter(LoadReport::isRefusal);
     if (refusal.isEmpty()
         && choice.loading().filter(saved -> choice.failed(saved, node, problem)).isPresent()
-        && choice.afterFailure(search.hasState(), problem) instanceof Decision.Refuse(var why)) {
-      refusal = Optional.of(why);
+        && choice.afterFailure(search.hasState(), problem) instanceof Decision.Refuse decision) {
+      refusal = Optional.of(decision.reason(job.config().run()));
     }
     refusal.ifPresent(_ -> choice.forget());
     return refusal;

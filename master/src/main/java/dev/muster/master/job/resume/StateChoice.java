@@ -151,9 +151,9 @@ public final class StateChoice {
   }
 
   /** Returns why a group that has no state must not begin at step 0; empty if it may. */
-  public Optional<String> refusalOfStepZero() {
-    return decide(null, Own.NONE, "") instanceof Decision.Refuse(var reason)
-        ? Optional.of(reason)
+  public Optional<Decision.Refuse> refusalOfStepZero() {
+    return decide(null, Own.NONE, "") instanceof Decision.Refuse refusal
+        ? Optional.of(refusal)
         : Optional.empty();
   }
 

@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.muster.master.job.resume.ResumeRule.Decision;
 import dev.muster.master.job.resume.ResumeRule.Own;
 import dev.muster.master.job.resume.ResumeRule.State;
+import dev.muster.protocol.RunId;
 import dev.muster.protocol.local.RestoreProblem;
 import java.util.ArrayList;
 import java.util.List;
@@ -27,7 +28,7 @@ class ResumeRuleTest {
 
   private static String refusal(Decision decision) {
     assertThat(decision).isInstanceOf(Decision.Refuse.class);
-    return ((Decision.Refuse) decision).reason();
+    return ((Decision.Refuse) decision).reason(new RunId("llama"));
   }
 
   @Test
@@ -62,7 +63,7 @@ class ResumeRuleTest {
 
   @Test
   void givenNoStateLoadsOrFits_thenOnlyTheOwnCheckpointAvoidsTheRefusal() {
-    assertThat(refusal(decide(0, state(80, MISMATCH), state(40)))).contains("rewind NAME --to 0");
+    assertThat(refusal(decide(0, state(80, MISMATCH), state(40)))).contains("rewind llama --to 0");
     assertThat(refusal(decide(0, state(80, UNREADABLE)))).contains("verify --deep");
     assertThat(decide(20, state(80, MISMATCH)))
         .isEqualTo(new Decision.FromOwnCheckpoint("the cause"));
@@ -78,7 +79,10 @@ class ResumeRuleTest {
   @Test
   void givenOwnCheckpointsThatWereSetBack_thenTheRefusalNamesTheRewind() {
     assertThat(refusal(ResumeRule.decide(List.of(state(17)), new Own(5, 0, List.of(15L)), "")))
-        .contains("[went-back]", "from step 15 to step 5", "muster checkpoints rewind");
+        .contains(
+            "[went-back]",
+            "from step 15 to step 5",
+            "run `muster checkpoints rewind llama --to 0` and repeat the command");
     assertThat(ResumeRule.decide(List.of(state(17)), new Own(0, 3, List.of(15L)), ""))
         .as("a new host may lack the script's checkpoints")
         .isEqualTo(new Decision.FromState(0));

@@ -51,6 +51,7 @@ class StateChoiceTest {
     snapshotIsDamaged();
 
     assertThat(next()).isEmpty();
-    assertThat(choice.refusalOfStepZero().orElseThrow()).contains("step 200", "a bad sum");
+    assertThat(choice.refusalOfStepZero().orElseThrow().opening())
+        .contains("step 200", "a bad sum");
   }
 }
