@@ -1,6 +1,6 @@
 package dev.muster.cli;
 
-import dev.muster.master.job.end.ExitCode;
+import dev.muster.protocol.run.ExitCode;
 
 /**
  * Exit codes of every command; 93 (do not requeue) and 94 (in doubt) come from {@code result.json}

@@ -30,7 +30,7 @@ final class ListCommand implements Callable<Integer> {
     return ExitCodes.SUCCESS;
   }
 
-  private static RunsTable.Row row(RunFolder run) {
+  static RunsTable.Row row(RunFolder run) {
     var name = RunsDirectory.nameOf(run);
     long startedMs = RunsDirectory.startedMillis(run);
     try {

@@ -1,6 +1,6 @@
 package dev.muster.cli;
 
-import dev.muster.master.job.end.ExitCode;
+import dev.muster.protocol.run.ExitCode;
 
 /** Ends a command with one message for the person at the terminal, no stack trace. */
 public final class UserError extends RuntimeException {

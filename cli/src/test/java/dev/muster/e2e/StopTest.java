@@ -35,7 +35,7 @@ class StopTest {
         .returns(result.steps(), Result.Samples::committedSteps);
     assertThat(run.output())
         .contains(
-            "cancelled: ", "(exit code " + exitCode + ")", "committed steps     " + result.steps());
+            "stopped: ", "(exit code " + exitCode + ")", "committed steps     " + result.steps());
     assertNothingLeft(run);
   }
 
@@ -96,7 +96,8 @@ class StopTest {
         .contains("stopped: run=" + run.folder().run());
     assertStopped(run, 130);
     assertThat(command(run, "status", run.folder().root().toString()))
-        .contains("has ended", "cancelled: ");
+        .contains("has ended", "stopped: ")
+        .doesNotContain("cancelled");
     assertThat(command(run, "stop", run.folder().root().toString())).contains("nothing to stop");
   }
 

@@ -2,7 +2,6 @@ package dev.muster.master;
 
 import dev.muster.master.console.RemoteConsole;
 import dev.muster.master.jmx.RemoteBeans;
-import dev.muster.master.job.end.ExitCode;
 import dev.muster.master.job.state.JobConfig;
 import dev.muster.master.report.TracesOutlet;
 import dev.muster.master.wiring.MasterGroup;
@@ -14,6 +13,7 @@ import dev.muster.protocol.Exit;
 import dev.muster.protocol.job.JobSpecException;
 import dev.muster.protocol.job.MasterSettings;
 import dev.muster.protocol.job.ShellLine;
+import dev.muster.protocol.run.ExitCode;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFiles;

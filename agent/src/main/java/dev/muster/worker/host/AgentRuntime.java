@@ -10,6 +10,7 @@ import dev.muster.protocol.local.FromWorker;
 import dev.muster.protocol.local.ToWorker;
 import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToMaster;
+import dev.muster.protocol.run.ExitCode;
 import dev.muster.protocol.run.NodeOutcome;
 import dev.muster.protocol.run.RunFiles;
 import dev.muster.state.bulk.BulkTransport;
@@ -45,10 +46,6 @@ import org.slf4j.event.Level;
  * called from several threads, also from within perform, so it must queue.
  */
 public final class AgentRuntime implements AutoCloseable {
-  // As in the master's ExitCode.
-  private static final int REFUSED = 93;
-  private static final int IN_DOUBT = 94;
-
   private static final Logger LOG = LoggerFactory.getLogger(AgentRuntime.class);
 
   private final HostSettings settings;
@@ -397,10 +394,10 @@ public final class AgentRuntime implements AutoCloseable {
   }
 
   private void secureLastSnapshot(AgentAction.Exit a) {
-    boolean succeeded = a.code() == 0 || a.code() == IN_DOUBT;
+    boolean succeeded = a.code() == 0 || a.code() == ExitCode.IN_DOUBT;
     if (a.outcome() != null && a.outcome().runEnded() && !succeeded && !a.keepsStates()) {
       var last = new LastSnapshot(checkpoints, location, settings.folder(), settings.node());
-      checkpoints.keep(last.secure(a.code() != REFUSED));
+      checkpoints.keep(last.secure(a.code() != ExitCode.DO_NOT_REQUEUE));
     }
   }
 

@@ -1,5 +1,6 @@
 package dev.muster.cli.attach;
 
+import dev.muster.cli.RecentChanges;
 import dev.muster.cli.UserError;
 import dev.muster.cli.console.Figures;
 import dev.muster.cli.console.RunsTable;
@@ -37,7 +38,9 @@ public record FolderRun(RunFolder files) implements FoundRun {
 
   @Override
   public List<String> summary(Result result, boolean managed) {
-    return Summary.lines(result, result.exitCode(), files.root().toString(), managed);
+    var folder = files.root().toString();
+    var lines = Summary.lines(result, result.exitCode(), folder, managed);
+    return RecentChanges.addTo(lines, result, folder);
   }
 
   @Override
@@ -110,7 +113,7 @@ public record FolderRun(RunFolder files) implements FoundRun {
                 ShellLine.muster("run", "--resume", name()),
                 Figures.duration(
                     Math.max(0, System.currentTimeMillis() - reportedMillis(last)) / 1e3),
-                last.state(),
+                last.state().word(),
                 last.step(),
                 last.workers(),
                 last.workersWanted()));

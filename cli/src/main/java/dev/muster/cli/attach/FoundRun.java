@@ -7,10 +7,10 @@ import dev.muster.master.page.AnomalyText;
 import dev.muster.protocol.run.MasterFile;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.protocol.run.RunState;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.Locale;
 import java.util.Optional;
 
 /** A run that a command is about. Every method reads the run's files again. */
@@ -34,8 +34,8 @@ public interface FoundRun {
   RunsTable.Row row(long startedMs) throws IOException;
 
   /** Returns a state as {@code muster list} prints it. */
-  static String word(Object state, List<String> inDoubt) {
-    return AnomalyText.state(state.toString().toLowerCase(Locale.ROOT), inDoubt);
+  static String word(RunState state, List<String> inDoubt) {
+    return AnomalyText.state(state.word(), inDoubt);
   }
 
   /** Returns the master if it is a process of this host that can answer for the whole run. */

@@ -1,5 +1,6 @@
 package dev.muster.cli.attach;
 
+import dev.muster.cli.RecentChanges;
 import dev.muster.cli.Tokens;
 import dev.muster.cli.UserError;
 import dev.muster.cli.console.RunsTable;
@@ -12,6 +13,7 @@ import dev.muster.cli.rendezvous.RunRecord;
 import dev.muster.master.console.ConsoleAddress;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunFolder;
+import dev.muster.protocol.run.RunState;
 import dev.muster.protocol.tls.Authority;
 import dev.muster.protocol.tls.Token;
 import dev.muster.protocol.wire.Secret;
@@ -61,7 +63,9 @@ public record RendezvousRun(String name, RendezvousStore store, Path home) imple
         Optional.ofNullable(record().outcome()).map(Outcome::exitCode).orElse(result.exitCode());
     var files =
         home == null ? store.place() + "/" + SmallFiles.FOLDER : home.toAbsolutePath().toString();
-    return Summary.lines(result, code, files, managed, "the same muster run command resumes it");
+    var lines =
+        Summary.lines(result, code, files, managed, "the same muster run command resumes it");
+    return RecentChanges.addTo(lines, result, home == null ? store.place() : files);
   }
 
   @Override
@@ -210,7 +214,7 @@ public record RendezvousRun(String name, RendezvousStore store, Path home) imple
       return new RunsTable.Row(
           name,
           startedMs,
-          FoundRun.word(job.get().state(), job.get().inDoubt()),
+          FoundRun.word(RunState.valueOf(job.get().state()), job.get().inDoubt()),
           job.get().step(),
           job.get().totalSteps());
     }

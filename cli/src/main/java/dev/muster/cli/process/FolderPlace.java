@@ -1,6 +1,7 @@
 package dev.muster.cli.process;
 
 import dev.muster.cli.ExitCodes;
+import dev.muster.cli.RecentChanges;
 import dev.muster.cli.UserError;
 import dev.muster.cli.console.Summary;
 import dev.muster.cli.rendezvous.Announcement.Phase;
@@ -216,7 +217,8 @@ public final class FolderPlace implements RunPlace {
       result = new FinalCheckpoint(folder, job.checkpoint(), managed).conclude(result);
     }
     int exitCode = signal == 0 ? result.exitCode() : ExitCodes.signal(signal);
-    var summary = Summary.lines(result, exitCode, folder.root().toString(), managed);
+    var root = folder.root().toString();
+    var summary = RecentChanges.addTo(Summary.lines(result, exitCode, root, managed), result, root);
     return Optional.of(new Ending(exitCode, new Outcome(exitCode, name(), result), summary));
   }
 

@@ -1,5 +1,6 @@
 package dev.muster.cli.process;
 
+import dev.muster.cli.RecentChanges;
 import dev.muster.cli.console.Screen;
 import dev.muster.cli.console.Summary;
 import dev.muster.cli.rendezvous.Membership;
@@ -150,12 +151,11 @@ public final class NodeConsole {
 
   /** Returns the summary of a named run. */
   public static List<String> summary(Outcome outcome, int exitCode, Path home, boolean managed) {
-    return Summary.lines(
-        outcome.result(),
-        exitCode,
-        home.toAbsolutePath().toString(),
-        managed,
-        "the same command resumes the run");
+    var folder = home.toAbsolutePath().toString();
+    var lines =
+        Summary.lines(
+            outcome.result(), exitCode, folder, managed, "the same command resumes the run");
+    return RecentChanges.addTo(lines, outcome.result(), folder);
   }
 
   private boolean managed() {

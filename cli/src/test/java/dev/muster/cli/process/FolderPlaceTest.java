@@ -122,14 +122,14 @@ class FolderPlaceTest {
   @Test
   void givenAgentsThatLeaveInOrder_whenFollowed_thenTheRunIsStopped() throws Exception {
     assertThat(follow("obey", true)).isZero();
-    assertThat(out.toString()).contains("all agents of this run have left", "cancelled: because");
+    assertThat(out.toString()).contains("all agents of this run have left", "stopped: because");
   }
 
   @Test
   void givenCtrlC_whenTheMasterObeys_thenSummaryAnd130() throws Exception {
     interrupts.raise(2);
     assertThat(follow("obey", true)).isEqualTo(130);
-    assertThat(out.toString()).contains("stopping at the next step", "cancelled: because");
+    assertThat(out.toString()).contains("stopping at the next step", "stopped: because");
   }
 
   @Test

@@ -5,6 +5,7 @@ import dev.muster.master.page.OverheadText;
 import dev.muster.master.page.StandingText;
 import dev.muster.master.page.Words;
 import dev.muster.protocol.job.ShellLine;
+import dev.muster.protocol.run.ExitCode;
 import dev.muster.protocol.run.FirstCause;
 import dev.muster.protocol.run.Overhead;
 import dev.muster.protocol.run.Recovery;
@@ -17,7 +18,6 @@ import java.util.Locale;
 /** The last words of a run, from its result. Pure. */
 public final class Summary {
   private static final int RECOVERIES_SHOWN = 50; // a run of months may have thousands
-  private static final int DO_NOT_REQUEUE = 93;
   private static final int ANOMALIES_SHOWN = 5;
   private static final double OVERHEAD_FROM_SECONDS = 60; // a shorter run says little about it
   private static final int KIND_WIDTH = 7;
@@ -81,14 +81,14 @@ public final class Summary {
     overhead(result.overhead(), lines);
     anomalies(result, lines);
     firstCause(result.firstCause(), lines);
-    var condition = exitCode == DO_NOT_REQUEUE ? "once the cause is removed, " : "";
+    var condition = exitCode == ExitCode.DO_NOT_REQUEUE ? "once the cause is removed, " : "";
     checkpoint(result, condition + resume, lines);
     lines.add("  files               " + folder);
     return lines;
   }
 
   private static String headline(Result result, int exitCode) {
-    var state = AnomalyText.state(result.state().name().toLowerCase(Locale.ROOT), result.inDoubt());
+    var state = AnomalyText.state(result.state().word(), result.inDoubt());
     var reason = result.reason().replace(Result.doubtRemark(result.inDoubt()), ""); // listed below
     var head = reason.isEmpty() ? state : state + ": " + reason;
     return exitCode == 0 ? head : head + " (exit code " + exitCode + ")";

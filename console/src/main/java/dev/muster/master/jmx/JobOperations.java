@@ -51,7 +51,7 @@ final class JobOperations {
               + generation
               + "; refresh and try again");
     }
-    operator.stop(seen.job(), generation, "stopped by operation " + id + " over JMX");
+    operator.stop(seen.job(), generation, "stop was asked for by operation " + id + " over JMX");
     return new OperationResult(true, id, generation, "stopping " + seen.job());
   }
 

@@ -1,12 +1,12 @@
 package dev.muster.master.scheduler;
 
-import dev.muster.master.job.end.ExitCode;
 import dev.muster.master.job.state.JobAction;
 import dev.muster.master.job.state.JobEvent;
 import dev.muster.master.supply.ReplacementPolicy;
 import dev.muster.master.supply.SchedulerOrder;
 import dev.muster.master.supply.SchedulerOrder.Outcome;
 import dev.muster.protocol.job.MasterSettings;
+import dev.muster.protocol.run.ExitCode;
 import dev.muster.protocol.run.Result;
 import dev.muster.state.storage.Storages;
 import java.io.IOException;

@@ -1,5 +1,7 @@
 package dev.muster.protocol.run;
 
+import java.util.Locale;
+
 /** State of a job as users see it. */
 public enum RunState {
   PENDING,
@@ -10,6 +12,11 @@ public enum RunState {
   SUCCEEDED,
   FAILED,
   CANCELLED;
+
+  /** Returns the state for a person to read. Files and beans have its {@link #name}. */
+  public String word() {
+    return this == CANCELLED ? "stopped" : name().toLowerCase(Locale.ROOT);
+  }
 
   /** Nothing follows. */
   public boolean terminal() {

@@ -15,6 +15,7 @@ import dev.muster.protocol.NodeId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.run.Anomaly;
+import dev.muster.protocol.run.ExitCode;
 import dev.muster.protocol.run.JobDetail.Doing;
 import java.util.function.Consumer;
 

@@ -18,12 +18,12 @@ import dev.muster.protocol.NodeId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
 import dev.muster.protocol.message.ToAgent;
+import dev.muster.protocol.run.ExitCode;
 import dev.muster.protocol.run.FirstCause;
 import dev.muster.protocol.run.Result;
 import dev.muster.protocol.run.RunState;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
 import java.util.stream.Collectors;
 
 /**
@@ -136,8 +136,7 @@ public final class JobShutdown {
       orders.send(state.group(), new ToAgent.Halt(state.group().generation()), fx);
     }
     state.enter(Phase.ENDING);
-    String how = outcome.state().name().toLowerCase(Locale.ROOT);
-    fx.note("job.ending", how + ": " + reason());
+    fx.note("job.ending", outcome.state().word() + ": " + reason());
     orders.sendAll(shutdown(fx), fx);
     awaitWorkers(fx);
   }

@@ -1,5 +1,6 @@
 package dev.muster.master.job.end;
 
+import dev.muster.protocol.run.ExitCode;
 import dev.muster.protocol.run.RunState;
 import java.util.List;
 

@@ -95,6 +95,7 @@ class GracefulStopTest {
     assertThat(job.shutDown()).containsExactly(A, B);
     workersEnd();
     assertThat(job.result().state()).isEqualTo(RunState.CANCELLED);
+    assertThat(job.notes()).contains("stopped: ").doesNotContain("cancelled");
     assertThat(job.result().steps()).isEqualTo(108);
     assertThat(job.result().checkpointStep()).isEqualTo(108);
   }
@@ -111,7 +112,7 @@ class GracefulStopTest {
     job.registers(B, 1);
     stored(107);
     assertThat(job.shutDown()).as(job.notes()).isEmpty();
-    assertThat(job.notes()).doesNotContain("cancelled: ", "master restarted");
+    assertThat(job.notes()).doesNotContain("stopped: ", "master restarted");
   }
 
   @Test

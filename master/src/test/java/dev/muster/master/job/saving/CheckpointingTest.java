@@ -8,7 +8,6 @@ import static dev.muster.master.job.JobFixtures.workerReady;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.master.job.DrivenJob;
-import dev.muster.master.job.end.ExitCode;
 import dev.muster.master.job.state.JobAction;
 import dev.muster.protocol.Exit;
 import dev.muster.protocol.Generation;
@@ -19,6 +18,7 @@ import dev.muster.protocol.message.ToAgent;
 import dev.muster.protocol.message.ToAgent.Medium;
 import dev.muster.protocol.message.ToMaster;
 import dev.muster.protocol.message.ToMaster.Snapshot;
+import dev.muster.protocol.run.ExitCode;
 import dev.muster.protocol.run.RunState;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
@@ -185,7 +185,8 @@ class CheckpointingTest {
     assertThat(job.latestForm().startStep()).isEqualTo(100);
     job.passes(20 * MINUTE);
     assertThat(job.result().exitCode()).isEqualTo(ExitCode.DO_NOT_REQUEUE);
-    assertThat(job.result().toString()).contains("tensor=w", "Undo the change");
+    assertThat(job.result().toString())
+        .contains("tensor=w", "Undo the change", "`muster checkpoints rewind driven --to 0`");
   }
 
   @Test

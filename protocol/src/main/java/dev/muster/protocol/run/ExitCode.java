@@ -1,4 +1,4 @@
-package dev.muster.master.job.end;
+package dev.muster.protocol.run;
 
 /** Exit codes of {@code ./muster run}; 128+n means ended by signal n. */
 public final class ExitCode {
