@@ -21,6 +21,7 @@ import pytest
 from muster._agent import page as pages
 from muster._agent import watch
 from muster._agent.page import Phase
+from muster._tensors import captures
 
 pytestmark = pytest.mark.slow
 
@@ -156,6 +157,17 @@ def test_a_wait_for_the_agent_is_progress_while_bytes_move(rank: Rank) -> None:
     rank.runs("rank.sleeps()", SAVER)
     assert rank.keeps_progressing(lambda: setattr(rank, "bytes", rank.bytes + 1))
     assert rank.stalls()
+
+
+def test_so_is_the_wait_of_a_graph_capture_for_a_snapshot(rank: Rank, monkeypatch: pytest.MonkeyPatch) -> None:
+    graph = SimpleNamespace(capture_begin=int, capture_end=int)
+    monkeypatch.setattr(captures, "kinds", lambda: [graph])
+    monkeypatch.setattr(captures, "_is_watching", False)
+    captures.start(threading.Thread(target=rank.sleeps, daemon=True))
+    rank.runs("graph.capture_begin(); graph.capture_end()", graph=graph)
+    assert rank.stalls()
+    assert rank.phase == Phase.WAITING
+    assert rank.keeps_progressing(lambda: setattr(rank, "bytes", rank.bytes + 1))
 
 
 def test_a_collective_that_spins_is_no_progress(rank: Rank) -> None:

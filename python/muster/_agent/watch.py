@@ -36,7 +36,7 @@ class Activity(enum.IntEnum):
 
 
 # Where this package waits for the agent, which may take a state to a slow storage.
-SAVES = tuple(f"/muster/_snapshots/{name}.py" for name in ("saver", "hoststates", "files"))
+SAVES = tuple(f"/muster/{name}.py" for name in ("_snapshots/saver", "_snapshots/hoststates", "_snapshots/files", "_tensors/cuda_threads"))
 
 # The innermost one says it; all else is the forward pass.
 PLACES = (

@@ -12,8 +12,8 @@ from typing import Any
 import torch
 
 from .._patching import LASTING
+from . import cuda_threads
 
-_threads: list[threading.Thread] = []
 _postponed: list[Callable[[], object]] = []
 _is_watching = _is_capturing = False
 
@@ -36,8 +36,7 @@ def watch() -> None:
 def start(thread: threading.Thread) -> None:
     """Starts a thread that calls CUDA, between two steps. The next capture waits for its end."""
     watch()
-    thread.start()
-    _threads[:] = [*(each for each in _threads if each.is_alive()), thread]
+    cuda_threads.start(thread)
 
 
 def outside(call: Callable[[], object]) -> None:
@@ -50,8 +49,7 @@ def outside(call: Callable[[], object]) -> None:
 
 def _begin(plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
     global _is_capturing
-    while _threads:
-        _threads.pop().join()
+    cuda_threads.join()
     begun = plain(*arguments, **named)
     _is_capturing = True
     return begun
