@@ -82,6 +82,17 @@ def test_the_wrapped_functions_behave_like_built_in_ones(working: Path) -> None:
     assert attempt(working, 2, code) == ""
 
 
+@pytest.mark.parametrize(("module", "call"), [("safetensors.torch", "serialize_file(1, filename=%r)"), ("pyarrow.parquet", "write_table(1, where=%r)")])
+def test_a_file_is_kept_before_native_code_writes_over_it(working: Path, module: str, call: str) -> None:
+    fake = working / f"{module.replace('.', '/')}.py"
+    fake.parent.mkdir()
+    (fake.parent / "__init__.py").touch()
+    fake.write_text("import io\ndef write(_, filename=None, where=None): io.FileIO(filename or where, 'w').write(b'a')\nserialize_file = write_table = write")
+    attempt(working, 2, f"import {module}\n{module}.{call % 'out/ckpt-9/model'}")
+    assert kept(working) == {"before-generation-2/out/ckpt-9/model": b"trained"}
+    assert (working / "out/ckpt-9/model").read_text() == "a"
+
+
 def test_a_file_is_kept_before_torch_saves_over_it(working: Path) -> None:
     attempt(working, 2, "import torch\nfor n in 1, 2: torch.save(n, 'out/ckpt-9/model')\nassert torch.load('out/ckpt-9/model') == 2")
     assert kept(working) == {"before-generation-2/out/ckpt-9/model": b"trained"}

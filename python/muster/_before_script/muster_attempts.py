@@ -33,6 +33,7 @@ CACHES = (
 )
 NOT_SAVED = ("/dev/shm/", "/.muster", "/.saves-", "/torchinductor_", "/.triton/", "/wandb/")  # parts of paths of Muster and libraries
 CHECKPOINT_WORDS = ("checkpoint", "ckpt")
+NATIVE_SAVES = {"torch": "save", "safetensors.torch": "serialize_file", "pyarrow.parquet": "write_table"}  # by module
 
 _keeper: Keeper | None = None
 
@@ -101,9 +102,6 @@ class Keeper:
         def opens_descriptor(path: Any, flags: int, mode: int = 0, *, dir_fd: int | None = None) -> None:
             self.keep(path if flags & os.O_TRUNC else None, dir_fd, in_place=True)
 
-        def saves(*arguments: Any, f: Any = None, filename: Any = None, **_: Any) -> None:
-            self.keep(arguments[1] if len(arguments) > 1 else f or filename, in_place=True)
-
         def follow_paths(module: ModuleType) -> None:
             precede(module.Path, "unlink", lambda path, *_, **__: removes(path))
             for name in ("rename", "replace"):
@@ -117,8 +115,7 @@ class Keeper:
         precede(os, "truncate", lambda path, length: self.keep(None if length else path, in_place=True))
         for module in ("builtins", "io"):
             precede(sys.modules[module], "open", self._opens)
-        when_imported("torch", lambda module: precede(module, "save", saves))  # both functions open their file in native code
-        when_imported("safetensors.torch", lambda module: precede(module, "serialize_file", saves))
+        precede_native_saves(when_imported, lambda name: self.keep(name, in_place=True))
         if sys.version_info < (3, 11):  # its `pathlib` has its own references to the functions of `os`
             when_imported("pathlib", follow_paths)
 
@@ -187,6 +184,16 @@ class Keeper:
             yield os.path.join(self._run_folder, "kept")
         for folder in outer[-1:]:
             yield os.path.join(folder, f".muster-kept-{os.getuid()}", os.environ.get("MUSTER_RUN_ID", "run"))
+
+
+def precede_native_saves(when_imported: WhenImported, before: Callable[[Any], None]) -> None:
+    """Has `before` called with the target of each save that opens its file in native code."""
+
+    def saves(*arguments: Any, f: Any = None, filename: Any = None, where: Any = None, **_: Any) -> None:
+        before(arguments[1] if len(arguments) > 1 else f or filename or where)
+
+    for name in NATIVE_SAVES:
+        when_imported(name, lambda module: precede(module, NATIVE_SAVES[module.__name__], saves))
 
 
 def precede(owner: Any, name: str, before: Callable[..., None]) -> None:

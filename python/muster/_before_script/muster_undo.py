@@ -139,13 +139,8 @@ class Changes:
             if event in actions and (event != "open" or arguments[2] & (os.O_WRONLY | os.O_RDWR)):
                 actions[event](*arguments)
 
-        def saves(*arguments: Any, f: Any = None, filename: Any = None, where: Any = None, **_: Any) -> None:
-            actions["open"](arguments[1] if len(arguments) > 1 else f or filename or where, "w", os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
-
         sys.addaudithook(audits)
-        when_imported("torch", lambda module: muster_attempts.precede(module, "save", saves))  # these open their file in native code
-        when_imported("safetensors.torch", lambda module: muster_attempts.precede(module, "serialize_file", saves))
-        when_imported("pyarrow.parquet", lambda module: muster_attempts.precede(module, "write_table", saves))
+        muster_attempts.precede_native_saves(when_imported, lambda name: actions["open"](name, "w", os.O_WRONLY | os.O_CREAT | os.O_TRUNC))
 
     def _is_followed(self, path: str) -> bool:
         """Other processes share caches and locks, and the real run would fill the same caches."""
