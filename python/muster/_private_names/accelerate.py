@@ -8,6 +8,8 @@ NAMES = (
     "accelerate.state:AcceleratorState._shared_state",
     "accelerate.state:GradientState.dataloader_references",
     "accelerate.optimizer:patch_optimizer_step(accelerated_optimizer, method)",
+    "accelerate.optimizer:AcceleratedOptimizer.optimizer",
+    "accelerate.optimizer:AcceleratedOptimizer.scaler",
     "accelerate.optimizer:AcceleratedOptimizer._optimizer_original_step_method",
     "accelerate.optimizer:AcceleratedOptimizer._optimizer_patched_step_method",
     "accelerate.optimizer:AcceleratedOptimizer._accelerate_step_called",

@@ -10,6 +10,7 @@ CORE = (
     f"{CHECKPOINTING}.mapping:apply_factory_merges",
     f"{CHECKPOINTING}.dict_utils:dict_list_map_outplace",
     "megatron.core.optimizer.distrib_optimizer:DistributedOptimizer.sharded_param_state_dp_reshardable",
+    "megatron.core.optimizer.distrib_optimizer:DistributedOptimizer.is_stub_optimizer",
     "megatron.core.parallel_state:get_expert_data_parallel_world_size",
     "megatron.core.tensor_parallel:convert_cuda_rng_state",
     "megatron.core.tensor_parallel:is_graph_safe_cuda_rng_tracker",

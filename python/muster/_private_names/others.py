@@ -7,6 +7,19 @@ IF_PRESENT = (
     "wandb.sdk.wandb_config:Config._sanitize",  # lets a script set the configuration of a run that Muster has resumed
 )
 
+# How an edited learning rate reaches the optimizers and schedulers within these wrappers. Without a name, the saved rate stays.
+OF_WRAPPERS = (
+    "accelerate.scheduler:AcceleratedScheduler.scheduler",
+    "accelerate.scheduler:AcceleratedScheduler.optimizers",
+    "deepspeed.runtime.bf16_optimizer:BF16_Optimizer.optimizer",
+    "deepspeed.runtime.fp16.fused_optimizer:FP16_Optimizer.optimizer",
+    "deepspeed.runtime.fp16.unfused_optimizer:FP16_UnfusedOptimizer.optimizer",
+    "deepspeed.runtime.zero.stage_1_and_2:DeepSpeedZeroOptimizer.optimizer",
+    "deepspeed.runtime.zero.stage3:DeepSpeedZeroOptimizer_Stage3.optimizer",
+    "megatron.core.optimizer.optimizer:MegatronOptimizer.optimizer",
+    "megatron.core.optimizer.optimizer:ChainedOptimizer.chained_optimizers",
+)
+
 OF_COLOSSAL = ("colossalai.zero.low_level:LowLevelZeroOptimizer._force_wait_all_gather",)
 
 # Keys in a row of Weights & Biases.

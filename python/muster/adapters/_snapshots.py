@@ -63,7 +63,7 @@ ENDED = "its training has ended"
 SMALL_FILES_BYTES = 1 << 20  # room for the files that a framework writes without `torch.save`
 OF_AN_OUTAGE = ("timed out", "timeout", "connection", "out of memory", "no space left")
 SAVED_SETTINGS = "the job has changed, but the framework loads its own optimizer, so an edited learning rate or schedule may have no effect"
-MISFIT = "the saved state does not fit the script"
+MISFIT = "the saved state does not fit the script"  # the master repeats it to the next process, in the reason of its decision
 OF_A_MISFIT = ("in loading state_dict", "has changed: ", "parameter group")  # in the errors of PyTorch and of Muster's loaders
 OTHER_KIND = "it was saved at another recovery level, or by another part of the script"
 
