@@ -48,7 +48,8 @@ cycle.itself = cycle
 
 def left_by(freezing: str) -> str:
     script = FROZEN.format(folders=[str(FOLDER), str(FOLDER.parent / "_tensors")], freezing=freezing)
-    return subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout
+    # Without -S, the suite's rare_collections.pth would freeze all objects at the exit.
+    return subprocess.run([sys.executable, "-S", "-c", script], capture_output=True, text=True, check=True).stdout
 
 
 def run(seconds: float, blocks: int) -> str:

@@ -286,7 +286,10 @@ def test_a_settled_optimizer_has_the_tensors_of_one_that_has_updated(kind: Any) 
         optimizer = kind([{"params": parameters[:9], "momentum": 0.9, "amsgrad": True}, {"params": parameters[9:]}], lr=0.1)
         prepare(optimizer)
         entries = optimizer.state_dict()["state"].items()
-        return {(at, key): (each.dtype, each.shape, each.stride()) for at, of in entries for key, each in of.items() if each is not None}
+        return {(at, key): form(each) for at, of in entries for key, each in of.items() if each is not None}
+
+    def form(each: Any) -> Any:
+        return (each.dtype, each.shape, each.stride()) if torch.is_tensor(each) else type(each)  # PyTorch 1.13 counts some steps in an int
 
     def update(optimizer: Any) -> None:
         sum(p.sum() for p in updates.parameters_of(optimizer)).backward()

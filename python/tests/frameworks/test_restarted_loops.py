@@ -63,7 +63,7 @@ def rank(work: Callable[[], object], generation: int = 1) -> int:
 
 def tell(kind: str) -> None:
     """Stops the rank as the agent does: by a message, which another thread reads, and by the signal."""
-    reader = threading.Thread(target=stop._stop._told, args=(kind,))
+    reader = threading.Thread(target=stop._stop._on_command, args=(kind,))
     reader.start()
     reader.join()
     signal.raise_signal(signal.SIGTERM)

@@ -122,6 +122,7 @@ class PythonClientTest {
   @ParameterizedTest
   @ValueSource(strings = {"python-3.11", "python-3.12", "python-3.13", "python-3.14"})
   @Tag("pythons")
+  @Timeout(2 * Await.TEST_SECONDS) // each Python takes a quarter of an hour beside other real runs
   void givenEarlierPython_whenTheQuickTestsAndThoseOfTheWalkRun_thenAllPass(String set)
       throws Exception {
     pytest(Libraries.python(set), "tests", "-k", "not slow or test_walk", report(set));
