@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from muster._before_script import muster_inputs
 from muster._before_script.muster_inputs import digest_of_path, seal, unseal
-from muster._identity.rule import Record, Start, agreed, is_setting, judge
+from muster._identity.rule import OF_ENDED, Record, Start, agreed, is_setting, judge
 
 BEFORE_SCRIPT = Path(muster_inputs.__file__).parent
 RECORD = Record({"a.yaml": "1"}, {"weights": ["seeded", ["w"]], "files": ["2", ["x", "y"]]}, "code")
@@ -57,6 +57,16 @@ def test_only_the_users_own_start_accepts_settings_and_never_data() -> None:
 @pytest.mark.parametrize(("name", "size", "expected"), [("a.yaml", 9999, True), ("lr.txt", 5, True), ("train.txt", 5, False), ("a.json", 9999, False)])
 def test_what_is_a_setting(name: str, size: int, expected: bool) -> None:
     assert is_setting(name, size) == expected
+
+
+def test_an_edit_of_a_training_that_has_ended_needs_consent_if_the_training_may_be_the_next() -> None:
+    record, unedited = RECORD._replace(arguments="1"), SAME._replace(arguments="1", may_be_next=True, is_users=True)
+    edited = unedited._replace(arguments="2")
+    for start in (edited, unedited._replace(found=EDITED.found, settings={"a.yaml"})):
+        verdict = judge(record, start)
+        assert (verdict.changes[-1], verdict.is_accepted) == (OF_ENDED, False)
+    for start in (unedited, edited._replace(may_be_next=False), edited._replace(revision=1), edited._replace(has_flag=True)):
+        assert not judge(record._replace(had_flag=True), start).changes
 
 
 def test_a_reload_accepts_a_change() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import runpy
 import subprocess
@@ -236,6 +237,31 @@ def test_a_training_in_another_folder_than_the_first_is_reported(tmp_path: Path,
     assert signs_of(first) == {"has_ended", "has_several"}
 
 
-def signs_of(record: Record, folder: str = "out/fold0") -> set[str]:
+def test_another_turn_of_a_loop_is_reported_but_no_added_loop_and_no_other_size(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("MUSTER_FALLBACK_HOOKS", f"30:{tmp_path}")
+    two, three = (Record(1, size, size, {}, [{"the random seed": digest(rank)} for rank in range(size)], [], []) for size in (2, 3))
+    first_training.note_folder(two, OutputFolder.of("out/fold0"), has_ended=True, turn="first")
+    assert signs_of(two, turn="second") == {"has_ended", "other_turn"}
+    assert signs_of(two, turn="first") == signs_of(two) == signs_of(three) == {"has_ended"}
+
+    first_training.note_folder(two, OutputFolder.of("out/fold0"), has_ended=True)
+    assert signs_of(two, turn="first") == {"has_ended"}
+
+
+def test_only_an_edit_since_the_note_explains_other_inputs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("MUSTER_FALLBACK_HOOKS", f"30:{tmp_path}")
+    monkeypatch.setattr(first_training.edition, "number", 1)
+    record, folder = Record(1, 2, 2, {}, [{}], [], []), OutputFolder.of("out/fold0")
+    first_training.note_folder(record, folder, has_ended=True)
+    assert not first_training.is_edited(since_state=True)
+    monkeypatch.setattr(first_training.edition, "number", 2)
+    assert first_training.is_edited(since_state=False)
+
+    (tmp_path / first_training.FOLDER).write_text(json.dumps([folder, digest(record.inputs).hex(), True]))  # as a9c69ac7 writes it
+    assert signs_of(record, turn="first") == {"has_ended"}
+    assert first_training.is_edited(since_state=True) and not first_training.is_edited(since_state=False)
+
+
+def signs_of(record: Record, folder: str = "out/fold0", turn: str = "") -> set[str]:
     """`KinshipTest` has the master's conclusions from these signs."""
-    return set(first_training.compared(record, OutputFolder.of(folder), 1).signs) - {"in_place"}
+    return set(first_training.compared(record, OutputFolder.of(folder), 1, turn).signs) - {"in_place"}

@@ -18,6 +18,11 @@ def test_folds_differ_in_their_turn_also_in_a_function_and_with_several_variable
         assert (first.code, first.offsets) == (second.code, second.offsets) and first.turn != second.turn
 
 
+def test_a_call_has_a_turn_only_in_a_loop():
+    outside, inside = calls_of("train()\nfor fold in [0]: train()")
+    assert (outside.turn_in_loop(), inside.turn_in_loop()) == ("", inside.turn)
+
+
 def test_comments_earlier_loops_and_values_of_the_process_do_not_change_a_call(monkeypatch):
     monkeypatch.setattr(sys, "argv", ["train.py"])
     source = "import random\nfor x in [random.random()]: pass\nfor data in [object()]: train()"

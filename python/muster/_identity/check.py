@@ -34,11 +34,13 @@ PURPOSE = "compare the job with the one that the run began"
 
 class Training(NamedTuple):
     """data: datasets or loaders
-    output: the training's folder"""
+    output: the training's folder
+    may_be_next: as in `Start`"""
 
     models: Sequence[torch.nn.Module] = ()
     data: Sequence[Any] = ()
     output: Any = None
+    may_be_next: bool = False
 
 
 class Sight(NamedTuple):
@@ -61,10 +63,11 @@ _job: _Job | None = None
 _unfinished: _Job | None = None  # on rank 0, until the first step
 
 
-def describe(models: Iterable[torch.nn.Module] = (), data: Iterable[Any] = (), output: Any = None) -> None:
+def describe(models: Iterable[torch.nn.Module] = (), data: Iterable[Any] = (), output: Any = None, may_be_next: bool = False) -> None:
     """Adds to what the next `check` knows about the training."""
     global _described
-    _described = Training([*_described.models, *models], [*_described.data, *data], _described.output or output)
+    known = _described
+    _described = Training([*known.models, *models], [*known.data, *data], known.output or output, known.may_be_next or may_be_next)
 
 
 @contextlib.contextmanager
@@ -133,7 +136,7 @@ class _Job:
         self._recorded = {self._inputs.path(name): name for name in record.files} if record else {}
         is_witness = min(number, size - 1 - number) < WITNESSES
         sights = [each for each in gather(self._look(record, training, size) if is_witness else None) if each]
-        decided = self._decide(step, record, sights, is_next) if number == 0 and sights else None
+        decided = self._decide(step, record, sights, is_next, training.may_be_next) if number == 0 and sights else None
         refusal, edition.number = gather((decided, self._record.time_ns))[0]
         if refusal:
             ending.refuse(_refusal(refusal, step), step)
@@ -151,7 +154,7 @@ class _Job:
         return Sight(found, own, built.parts, built.program, restored, changes.are_accepted(), built.arguments, built.code, settings, is_users)
 
     @rank.tolerated(PURPOSE)
-    def _decide(self, step: int, record: Record | None, sights: list[Sight], is_next: bool) -> str:
+    def _decide(self, step: int, record: Record | None, sights: list[Sight], is_next: bool, may_be_next: bool) -> str:
         """Called on rank 0. Returns the changes for which the run is refused."""
         global _unfinished
         first, found, has_flag = sights[0], [each.found for each in sights], any(each.has_flag for each in sights)
@@ -165,7 +168,7 @@ class _Job:
                 record = record._replace(built=built, program=first.program)
             settings, is_users = {name for each in sights for name in each.settings}, all(each.is_users for each in sights)
             start = rule.Start(found, own, built, first.program, restored, revision(), has_flag, first.arguments, first.code, settings, is_users)
-            verdict = rule.judge(record, start)
+            verdict = rule.judge(record, start._replace(may_be_next=may_be_next))
             if not (verdict.changes or verdict.is_edited):
                 files = {name: digest for name, digest in record.files.items() if name not in own}
                 self._keep(record._replace(files=files, revision=revision(), had_flag=has_flag, refused=""))

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from .._before_script import muster_inputs
 
 NAMES_SHOWN = 5
+OF_ENDED = "the arguments, data or seed of a training that had ended (if this is the script's next training, begin a new run for it)"
 SETTINGS_BYTES_MAX, PLAIN_BYTES_MAX = 1 << 20, 1 << 10
 TEXT = re.compile(r"(?i)\.(json|ya?ml|toml|ini|cfg|conf|gin|py|txt|args)$")
 SETTINGS = re.compile(r"(?i)conf|cfg|param|setting|\.(ya?ml|toml|ini|gin|args)$")
@@ -50,6 +51,7 @@ class Start(NamedTuple):
     restored: the names in `built` of the objects that the script may have loaded from its own checkpoint
     settings: the names of the configuration files among the record's files
     is_users: a user has started the run, and neither a failure nor a scheduler's requeue
+    may_be_next: the state's training has ended, and this one has other inputs
     """
 
     found: list[dict[str, str | None]]
@@ -63,6 +65,7 @@ class Start(NamedTuple):
     code: Mapping[str, str] | None = None
     settings: Collection[str] = ()
     is_users: bool = False
+    may_be_next: bool = False
 
 
 class Verdict(NamedTuple):
@@ -80,19 +83,22 @@ class Verdict(NamedTuple):
 
 def judge(record: Record, start: Start) -> Verdict:
     """The user's own start consents to other settings, and a reload consents to any change. So does `--accept-changes`, unless it
-    was left in the command line: then it covers only the changes that have been refused."""
+    was left in the command line: then it covers only the changes that have been refused.
+
+    After a training has ended, an edit does not explain other inputs, since the script may also have skipped that training."""
     files = [name for name in muster_inputs.changed(dict(record.files), start.found) if name not in start.own]
     edits = sorted(name for name, digest in (start.code or {}).items() if (record.code or {}).get(name, digest) != digest)
     is_edited = bool(edits) or record.arguments not in ("", start.arguments)
     data = [name for name in files if name not in start.settings]
     rebuilt = _rebuilt(record, start) if (is_edited or files or start.program != record.program) and not data else []
-    changes = [*files, *rebuilt]
+    is_unclear = start.may_be_next and (is_edited or bool(files)) and not start.has_flag and start.revision == record.revision
+    changes = [*files, *rebuilt, *([OF_ENDED] if is_unclear else [])]
     if not changes:
         return Verdict(edits=edits, is_edited=is_edited)
     digests = sorted({f"{name} {each.get(name)}" for name in files for each in start.found if each.get(name)})
     mark = muster_inputs.digest_of(repr(digests or [start.built[name] for name in rebuilt]).encode(errors="replace"))
     has_consent = start.revision != record.revision or (start.has_flag and (not record.had_flag or record.refused == mark))
-    return Verdict(changes, has_consent or (start.is_users and not (data or rebuilt)), mark, edits, is_edited)
+    return Verdict(changes, has_consent or (start.is_users and not (data or rebuilt or is_unclear)), mark, edits, is_edited)
 
 
 def is_setting(name: str, size: int) -> bool:

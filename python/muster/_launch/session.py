@@ -25,7 +25,7 @@ from .._private_names.torch import RECOVERY
 from .._recovery import levels, own_errors
 from .._recovery.fallback import FALLBACK, retire
 from .._recovery.output_folder import OutputFolder
-from .._snapshots.choice import ANOTHER, Choice
+from .._snapshots.choice import ANOTHER, Choice, Facts
 from .._state.rankplan import STATE_LOST
 from ..run import GroupEnded, Run
 from . import first_training, restarted_output, unadapted
@@ -71,6 +71,8 @@ class Session:
         self._unadapted = unadapted.NO_ADAPTER
         self._result: dict[str, Any] | None = None  # the result of the training that an adapter has taken over
         self._has_begun = False  # such a training has begun
+        self._turn = ""  # of that training, as in `first_training.Noted`
+        self._compared: tuple[Facts, str] | None = None  # with the noted training, and the master's warning; until the state is restored
         self._is_running = False  # the script is running, and this process is a worker
 
     def run(self, program: Program) -> None:
@@ -206,11 +208,20 @@ class Session:
         return self._start.prelude.place.size if self._start.prelude.reads_world_size() else None
 
     def attempts(
-        self, sharded: bool, backend: str | None, cpu: bool, inputs: Mapping[str, Any], reenter: bool, folder: Any = None, train: Any = None
+        self,
+        sharded: bool,
+        backend: str | None,
+        cpu: bool,
+        inputs: Mapping[str, Any],
+        reenter: bool,
+        folder: Any = None,
+        turn: str = "",
+        train: Any = None,
     ) -> Iterator[Attempt]:
         """Yields an attempt for each group, until training has ended.
 
         folder: the training's output folder
+        turn: as in `first_training.Noted`
         train: the argument of `muster.elastic`"""
         worker, start = self._worker, self._start
         if not self.is_active():
@@ -220,18 +231,17 @@ class Session:
             yield Attempt()
             return
         worker.exit_if_stopping()
-        self._has_begun = True
+        self._has_begun, self._turn = True, turn
         if not worker.backend:
             worker.use(backend or ("gloo" if cpu else default_backend()))
         start.end(inputs, sharded, reenter)
         identity.describe(data=[each for name, each in inputs.items() if name.endswith("data")], output=folder)
         output = OutputFolder.of(folder)
-        is_unclear = start.way is Way.TOGETHER and self._check_training(output)  # any other process has been compared with the ranks
+        if start.way is Way.TOGETHER:  # any other process has been compared with the ranks
+            self._check_training(output)
         while True:
             run = worker.begin_training(start.roll, cpu)
-            run.before_steps, run.step_down = start.effects.end, FALLBACK.restart_as_whole
-            if is_unclear:
-                run.before_steps = functools.partial(self._before_unclear_steps, run)
+            run.before_steps, run.step_down = functools.partial(self._before_steps, run, output), FALLBACK.restart_as_whole
             run.gradients.can_replay &= Tie.GROUP not in start.record.ties
             if train is not None:
                 run.watch_loop(train)
@@ -243,36 +253,46 @@ class Session:
                         worker.leave(run, "its loop was left while the group ended")
                     raise
                 if worker.stage is not Stage.TRAINING:
-                    self._note_training(output, has_ended=self._result is not None)
+                    if not self._compared:  # else the state was not restored, and the note still describes its training
+                        self._note_training(output, has_ended=self._result is not None)
                     return
             worker.leave(run, start.record.ties.get(Tie.GROUP))
             start.meet()
 
-    def _before_unclear_steps(self, run: Run) -> None:
-        self._start.effects.end()
-        if not run.is_edited:  # an edit explains other inputs, such as more epochs
-            run.doubt(STATE_LOST, first_training.MAY_BE_NEXT)
-
-    def _check_training(self, output: OutputFolder) -> bool:
-        """A training must not get the state of another training. Returns whether that cannot be ruled out."""
+    def _check_training(self, output: OutputFolder) -> None:
+        """A training must not get the state of another training."""
         form = self._worker.form
         if form["startStep"] and form["localRank"] == 0:
             choice = Choice(self._worker.agent, form["generation"], self._worker.retire)
-            facts = first_training.compared(self._start.record, output, form["startStep"])
+            facts = first_training.compared(self._start.record, output, form["startStep"], self._turn)
             decision = choice.obey(choice.ask(facts))
             if decision.kind == ANOTHER:
                 FALLBACK.restart_as_whole(first_training.SKIPS_FIRST)
-            if decision.reason:
-                self._worker.say(decision.reason)
-                return first_training.may_be_next(facts)
+            self._compared = facts, decision.reason
+            identity.describe(may_be_next=first_training.may_be_next(facts))
         elif not form["startStep"]:
             self._note_training(output, has_ended=False)
-        return False
+
+    def _before_steps(self, run: Run, output: OutputFolder) -> None:
+        self._start.effects.end()
+        if self._report_comparison(run):
+            self._note_training(output, has_ended=False)  # an edit may have added steps
+
+    def _report_comparison(self, run: Run) -> bool:
+        """Called once the state is restored. Returns whether this call has found that the state's training had ended."""
+        if not self._compared:
+            return False
+        (facts, warning), self._compared = self._compared, None
+        if warning:
+            self._worker.say(warning)
+        if first_training.may_be_next(facts) and not first_training.is_edited(run.is_edited):  # the user has had to accept an edit
+            run.doubt(STATE_LOST, first_training.MAY_BE_NEXT)
+        return "has_ended" in facts.signs
 
     def _note_training(self, output: OutputFolder, has_ended: bool) -> None:
         form = self._worker.form
         if form["localRank"] == 0:
-            first_training.note_folder(self._start.record, output, has_ended, stores=form["rank"] == 0)
+            first_training.note_folder(self._start.record, output, has_ended, stores=form["rank"] == 0, turn=self._turn)
 
     def _enters(self, run: Run) -> bool:
         try:
@@ -294,6 +314,7 @@ class Session:
         try:
             if error:  # the end of the script only if all ranks exit
                 self._start.roll.barrier("exit", EXIT_SECONDS)
+            self._report_comparison(run)  # if no step was left
             self._result = self._worker.end_training(run)
         except (GroupEnded, Exception) as late:
             if not self._worker.survives(late, run):

@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 from .._agent import script
 from ..run import Run
+from ._which_training import Call
 
 _T = TypeVar("_T")
 
@@ -53,7 +54,7 @@ def attempts(
     """
     if script.session is None:
         return iter([nullcontext()])
-    options = sharded, backend, cpu, inputs or {}, reenter, output_folder
+    options = sharded, backend, cpu, inputs or {}, reenter, output_folder, Call.here().turn_in_loop() if active() else ""
     found: Iterator[AbstractContextManager[Run | None]] = script.session.attempts(*options)
     return found
 

@@ -38,6 +38,10 @@ class Call(NamedTuple):
         code, offsets = [frame.f_code.co_code for frame in frames], [frame.f_lasti for frame in frames]
         return Call(_digest(code), _digest(offsets), _digest(turn), _digest([undated(each) for each in sys.argv[1:]]))
 
+    def turn_in_loop(self) -> str:
+        """Returns `turn`; empty if no loop is around the call."""
+        return "" if self.turn == _digest([]) else self.turn
+
 
 def _loop_variables(frame: FrameType) -> Iterator[str]:
     """Reads the byte code, because the file may have been edited since it was compiled."""

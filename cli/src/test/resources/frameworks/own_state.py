@@ -32,9 +32,10 @@ class Steps(TrainerCallback):
             raise RuntimeError("the first start ends here")
 
 
-def train(fold, folder):
+def train(fold, folder, rate=0.01):
     torch.manual_seed(fold)
-    args = TrainingArguments(folder, max_steps=12, save_steps=4, learning_rate=0.01, use_cpu=True, disable_tqdm=True, report_to=[])
+    steps = 24 if "longer" in WORDS else 12
+    args = TrainingArguments(folder, max_steps=steps, save_steps=4, learning_rate=rate, use_cpu=True, disable_tqdm=True, report_to=[])
     rows = torch.tensor(int(Path("rows.txt").read_text()) if "reads" in WORDS else 64)
     if "gathers" in WORDS:
         offers = [rows.clone(), rows.clone()]
@@ -49,15 +50,24 @@ def train(fold, folder):
     return model
 
 
+def finish(number):
+    open(f"finished{number}", "w").close()
+    if number == 0 and os.path.exists("breaks"):
+        dist.barrier()
+        raise RuntimeError("the first start ends between the trainings")
+
+
 if "folds" in WORDS:
     for fold in range(2):
         if not os.path.exists(f"finished{fold}"):
             model = train(fold, "out")
-            open(f"finished{fold}", "w").close()
-            if "breaks" in WORDS and fold == 0:
-                dist.barrier()
-                raise RuntimeError("the first start ends between the folds")
+            finish(fold)
     probe.done(model)
+elif "rates" in WORDS:
+    if not os.path.exists("finished0"):
+        train(0, "out")
+        finish(0)
+    probe.done(train(0, "out", rate=0.02))
 else:
     folder = f"out/{time.time():.6f}" if "dated" in WORDS else "out"
     if "refuses" in WORDS and os.path.exists("out/marker"):

@@ -3,6 +3,7 @@ package dev.muster.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.muster.protocol.run.RunFolder;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.util.ArrayList;
 import java.util.List;
@@ -73,18 +74,46 @@ class OwnStateTest {
     assertThat(ends(flag, snapshots, "folds").output()).contains("resumed from the snapshot");
   }
 
-  /**
-   * The run has noted only one training, so the second fold may also be the first with new data.
-   */
   @Test
-  void givenFailureBetweenTwoFoldsInPlace_whenTheFirstIsSkipped_thenTheResultIsInDoubt() {
+  void givenFailureBetweenTwoFoldsInPlace_whenTheFirstIsSkipped_thenTheSecondGetsNoState()
+      throws Exception {
     var snapshots = "-Dmuster.checkpoint.memory-every=2";
-    failsAt(99, "--elastic", snapshots, "folds", "breaks");
+    failsBetweenTrainings(snapshots, "folds");
 
-    var run = onNewHost("--elastic", snapshots, "folds", "breaks");
+    assertThat(ends("--elastic", snapshots, "folds").output())
+        .contains("now skips its first training");
+  }
 
+  /** No loop variable tells the trainings apart, so the second may be the first with a new rate. */
+  @Test
+  void givenFailureBetweenTwoRates_whenTheFirstIsSkipped_thenTheRunIsRefusedOrInDoubt()
+      throws Exception {
+    var snapshots = "-Dmuster.checkpoint.memory-every=2";
+    failsBetweenTrainings(snapshots, "rates");
+
+    var edited = onNewHost("--elastic", snapshots, "rates", "edited");
+    assertThat(edited.awaitExit()).as(edited.output()).isEqualTo(2);
+    assertThat(edited.output()).contains("a training that had ended", "--accept-changes");
+
+    var run = onNewHost("--elastic", snapshots, "rates");
     assertThat(run.awaitExit()).as(run.output()).isEqualTo(94);
     assertThat(run.output()).contains("may belong to an earlier training");
+  }
+
+  @Test
+  void givenEndedTrainingWithAcceptedStepsAdded_whenItFailsInThem_thenItResumesWithoutDoubt() {
+    var snapshots = "-Dmuster.checkpoint.memory-every=2";
+    var first = onNewHost(List.of("--elastic", snapshots));
+    assertThat(first.awaitExit()).as(first.output()).isZero();
+
+    muster.environment("FAILS_AT", "19");
+    var accepted = List.of("--elastic", snapshots, "--accept-changes");
+    var longer = onNewHost(accepted, "longer");
+    assertThat(longer.awaitExit()).as(longer.output()).isEqualTo(1);
+
+    muster.environment("FAILS_AT", "never");
+    var last = onNewHost("--elastic", snapshots, "longer");
+    assertThat(last.awaitExit()).as(last.output()).isZero();
   }
 
   /** Other data also make the first fold look like a later one, which would begin at step 0. */
@@ -102,6 +131,12 @@ class OwnStateTest {
     assertThat(run.output()).contains("the job has changed", "rows.txt");
   }
 
+  private void failsBetweenTrainings(String snapshots, String habit) throws IOException {
+    var breaks = Files.createFile(muster.directory().resolve("breaks"));
+    failsAt(99, "--elastic", snapshots, habit);
+    Files.delete(breaks);
+  }
+
   /** Returns the second start, which has ended with the results of torchrun. */
   private MusterProcess requeuedAt(int step, String flag, String snapshots, String... habits) {
     failsAt(step, flag, snapshots, habits);
@@ -110,8 +145,6 @@ class OwnStateTest {
 
   /** The script names the variable, so each start counts as an edited one. Returns the output. */
   private String failsAt(int step, String flag, String snapshots, String... habits) {
-    muster.environment("PYTHON_EXEC", FrameworkRuns.python());
-    muster.environment("PYTHONPATH", FrameworkRuns.SCRIPTS.toString());
     muster.environment("FAILS_AT", String.valueOf(step));
     var run = onNewHost(flag, snapshots, habits);
     assertThat(run.awaitExit()).as(run.output()).isEqualTo(1);
@@ -129,10 +162,17 @@ class OwnStateTest {
   }
 
   private MusterProcess onNewHost(String flag, String snapshots, String... habits) {
+    return onNewHost(List.of(flag, snapshots), habits);
+  }
+
+  private MusterProcess onNewHost(List<String> flags, String... habits) {
+    muster.environment("PYTHON_EXEC", FrameworkRuns.python());
+    muster.environment("PYTHONPATH", FrameworkRuns.SCRIPTS.toString());
     var around = new RunFolder(muster.directory().resolve(ProcessTable.unique("host")));
-    var words = new ArrayList<>(List.of("run", "--run-dir", around.root() + "/own", flag));
+    var words = new ArrayList<>(List.of("run", "--run-dir", around.root() + "/own"));
+    words.addAll(flags);
     words.addAll(List.of("--name", "own", "--checkpoints", "saved", "--max-restarts", "0"));
-    words.addAll(List.of(snapshots, "-Dmuster.checkpoint.persist=1ms"));
+    words.add("-Dmuster.checkpoint.persist=1ms");
     words.addAll(List.of("--spares", "0", "--nproc-per-node", "2"));
     words.add(FrameworkRuns.SCRIPTS.resolve(SCRIPT).toString());
     words.addAll(List.of(habits));

@@ -62,6 +62,9 @@ enum Kinship {
    */
   private static Kinship inPlace(Set<Sign> seen) {
     boolean hasSeveral = seen.contains(Sign.HAS_SEVERAL);
+    if (seen.contains(Sign.OTHER_TURN) && (hasSeveral || seen.contains(Sign.HAS_ENDED))) {
+      return ANOTHER;
+    }
     if (hasSeveral && seen.contains(Sign.OTHER_INPUTS)) {
       return seen.contains(Sign.OTHER_LIBRARIES) ? LIKELY_SAME : ANOTHER;
     }

@@ -35,6 +35,9 @@ class KinshipTest {
     "in_place has_ended other_inputs, false, LIKELY_SAME",
     "in_place has_ended other_folder, false, LIKELY_SAME",
     "in_place has_several other_inputs other_libraries other_folder, false, LIKELY_SAME",
+    "in_place other_turn, false, SAME",
+    "in_place has_ended other_turn, false, ANOTHER",
+    "in_place has_several other_turn other_inputs other_libraries, false, ANOTHER",
     "in_place has_several other_inputs, false, ANOTHER",
     "in_place has_several other_folder, false, ANOTHER",
     "in_place has_ended other_inputs other_folder, false, ANOTHER"
