@@ -8,6 +8,7 @@ import dev.muster.suite.RoutineCases;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -30,6 +31,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class TrainedWorkTest {
   private static final Path SCRIPT = Torch.script("resume_rule.py");
   private static final int STEPS = 24;
+  private static final Duration KILL_WAIT = Duration.ofSeconds(15);
   private static final String SECRET = "argument-that-is-a-secret";
 
   /** The result of an undisturbed run of each kind of script. */
@@ -198,6 +200,45 @@ class TrainedWorkTest {
   void givenStepThatOutlastsTheStop_thenTheSnapshotBeforeItIsStored() throws Exception {
     flag = "--elastic";
     stopsAt("5", "job.ending");
+
+    assertContinuesAfter(4, "");
+  }
+
+  /** The stop plans with more time than scancel leaves, and has to store step 4 long before. */
+  private MusterProcess stopsInLongStep() throws IOException {
+    var run = start("", "6", "-Dmuster.job.stop-within=115s");
+    Await.that(Await.LONG, () -> Files.exists(file("held")) || !run.alive());
+    ProcessTable.signal(run.pid(), "TERM");
+    var manifest = file("saved/step-4/manifest.json");
+    assertThat(Await.that(KILL_WAIT, () -> Files.exists(manifest))).as(run.output()).isTrue();
+    assertThat(run.alive()).as(run.output()).isTrue();
+    return run;
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"--nnodes=1", "--elastic"})
+  void givenLongStepThatEndsWithinTheStop_thenItIsStoredToo(String flag) throws Exception {
+    this.flag = flag;
+    var run = stopsInLongStep();
+    Files.delete(file("held"));
+
+    assertThat(run.awaitExit()).as(run.output()).isEqualTo(143);
+    assertThat(checkpoints()).containsExactly("step-4", "step-" + steps().getLast());
+    assertThat(run.output()).doesNotContain("lost", "cannot");
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"--nnodes=1", "--elastic"})
+  void givenKillEarlyInTheStop_whenTheStepIsLong_thenTheSnapshotBeforeItIsStored(String flag)
+      throws Exception {
+    this.flag = flag;
+    stopsInLongStep().close();
+    try (var nodes = Files.list(host.root().resolve("job/nodes"))) {
+      for (var node : nodes.toList()) {
+        new RunFolder(node.resolve("job")).sharedOfAllHosts().forEach(Folders::delete);
+      }
+    }
+    Files.delete(file("held"));
 
     assertContinuesAfter(4, "");
   }

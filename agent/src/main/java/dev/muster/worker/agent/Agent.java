@@ -479,6 +479,9 @@ public final class Agent implements Core<AgentEvent> {
       }
       case FromWorker.Estimate m -> checkpoints.estimated(worker, m, fx);
       case FromWorker.Gang _ -> {} // the gangs have a core of their own
+      case FromWorker.Reserve m when m.last() -> checkpoints.fallback().giveWay(fx);
+      case FromWorker.Persist m when Boolean.TRUE.equals(m.last()) ->
+          checkpoints.fallback().giveWay(fx);
       case FromWorker.Prepare _,
           FromWorker.Reserve _,
           FromWorker.Filled _,
@@ -655,6 +658,7 @@ public final class Agent implements Core<AgentEvent> {
       case LEAVE -> stop(graceNs(), 0, "the master did not answer", fx);
       case STORE -> store.due(fx);
       case LEFT -> revoking.leaversDue(fx);
+      case FALLBACK -> checkpoints.fallback().due(fx);
       case ALONE -> alone(event.worker(), fx);
       case GPU_MEMORY -> {
         handover.due(fx);

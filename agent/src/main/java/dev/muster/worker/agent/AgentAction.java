@@ -141,6 +141,18 @@ public sealed interface AgentAction extends Effects.Action {
   /** Writes shards from whatever snapshots this node holds to storage; answered by Salvaged. */
   record Salvage(ToAgent.Salvage order, JobSpec job) implements AgentAction {}
 
+  /**
+   * Writes these workers' snapshots of a step to storage. The node that writes the group's last
+   * shard commits the step, and only that node gets a CheckpointCommitted.
+   *
+   * @param spansNodes whether other nodes have shards of the step
+   */
+  record StoreFallback(List<WorkerId> workers, long generation, long step, boolean spansNodes)
+      implements AgentAction {}
+
+  /** Ends the writes of the newest StoreFallback, unless they are complete. */
+  record AbandonFallback() implements AgentAction {}
+
   /** Leaves the text where this node's processes look for it; an empty text removes it. */
   record OfferPrelude(String text) implements AgentAction {}
 

@@ -261,6 +261,8 @@ public sealed interface AgentEvent {
     LEFT,
     /** a worker was asked to end, and nobody else */
     ALONE,
+    /** a halt still waits for the end of a step */
+    FALLBACK,
     /** a rank waits for the memory of its GPU */
     GPU_MEMORY,
     /** a start that a full or absent shared memory has hindered is tried again */

@@ -37,6 +37,7 @@ final class CheckpointDuty {
   private final Delivery peers = new Delivery(Medium.MEMORY, new ToPeers());
   private final Map<WorkerId, Long> saved = new TreeMap<>(); // newest step, in this generation
   private final SaveCosts costs = new SaveCosts();
+  private final FallbackCheckpoint fallback = new FallbackCheckpoint();
   private LocalGroup group; // null when none is active
   private List<ToAgent.Peer> receivers = List.of();
   private AgentAction.HoldSnapshots held = AgentAction.HoldSnapshots.NONE;
@@ -83,8 +84,9 @@ final class CheckpointDuty {
     }
   }
 
-  void entered(LocalGroup next) {
+  void entered(LocalGroup next, Effects<AgentEvent> fx) {
     ended();
+    fallback.forget(fx);
     files = null;
     group = next;
     saved.clear();
@@ -92,6 +94,21 @@ final class CheckpointDuty {
     saves = 0;
     swept = false;
     unable.clear();
+  }
+
+  /**
+   * The group halts, and its processes may be killed before they have saved. Where the nodes share
+   * no storage, only the master can tell when a checkpoint is complete.
+   */
+  void halts(Effects<AgentEvent> fx) {
+    boolean isDurable = files == null || files.durable();
+    if (group != null && settings().persists() && isDurable && group.start().keepers().isEmpty()) {
+      fallback.begin(group, savers(), saved, fx);
+    }
+  }
+
+  FallbackCheckpoint fallback() {
+    return fallback;
   }
 
   /** Nothing more of this group is sent anywhere. */
@@ -140,6 +157,7 @@ final class CheckpointDuty {
   }
 
   void saved(WorkerId worker, FromWorker.Saved message, Effects<AgentEvent> fx) {
+    fallback.saved(worker, message.generation(), message.step());
     if (!current(message.generation()) || !savers().contains(worker)) {
       return;
     }
@@ -290,6 +308,7 @@ final class CheckpointDuty {
    * Of a group that has ended, maybe long ago: what is asked for is a matter of this node's memory.
    */
   void salvage(ToAgent.Salvage order, Effects<AgentEvent> fx) {
+    fallback.giveWay(fx);
     fx.perform(new AgentAction.Salvage(order, link.terms().job()));
   }
 

@@ -91,6 +91,9 @@ final class FinalStepHalt {
       return false;
     }
     stage = Stage.HALTING;
+    if (!order.regroups()) {
+      checkpoints.halts(fx);
+    }
     told = null; // a master that asks again may have missed the report
     members.forEach(worker -> fx.perform(new AgentAction.Tell(worker, forWorkers(order))));
     return true;
@@ -176,6 +179,7 @@ final class FinalStepHalt {
     }
     var place = checkpoints.place(group);
     for (var worker : holders(group)) {
+      checkpoints.fallback().giveWay(fx);
       unsaved.add(worker);
       var order = new ToWorker.SaveLast(group.generation().number(), place.shard(), place.shards());
       fx.perform(new AgentAction.Tell(worker, order));

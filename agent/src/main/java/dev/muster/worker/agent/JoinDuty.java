@@ -86,7 +86,7 @@ final class JoinDuty {
     scriptStep = -1;
     awaitsGpus = false;
     revoking.forget(fx);
-    checkpoints.entered(next);
+    checkpoints.entered(next, fx);
     fx.note(
         "group.entered",
         "generation="

@@ -139,6 +139,7 @@ final class StandInDuty {
     if (!isHalted()) {
       halted = generation;
       hangs.end(fx);
+      checkpoints.halts(fx);
       checkpoints.ended(); // the ranks bring their last step to storage themselves
       var halt = new ToWorker.Halt(generation.number());
       members().stream()

@@ -301,6 +301,8 @@ public final class AgentRuntime implements AutoCloseable {
       case AgentAction.Persist a -> checkpoints.persist(a, sink);
       case AgentAction.CommitCheckpoint a -> checkpoints.commit(a, sink);
       case AgentAction.Salvage a -> checkpoints.salvage(a, sink);
+      case AgentAction.StoreFallback a -> checkpoints.storeFallback(a, sink);
+      case AgentAction.AbandonFallback _ -> checkpoints.abandonFallback();
       case AgentAction.HoldSnapshots a -> checkpoints.held().hold(a);
       case AgentAction.Push a -> checkpoints.push(a, sink);
       case AgentAction.FetchSnapshots a -> checkpoints.fetch(a.order(), sink);

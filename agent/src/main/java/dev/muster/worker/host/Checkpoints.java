@@ -44,6 +44,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -84,6 +85,7 @@ final class Checkpoints implements AutoCloseable {
   private final Map<WorkerId, String> commandNames = new ConcurrentHashMap<>();
   private final ScriptFirst script = new ScriptFirst(this);
   private volatile Peers peers = Peers.NONE;
+  private volatile AtomicBoolean isFallbackAbandoned = new AtomicBoolean();
   private volatile boolean keeps;
   private volatile long expectedBytes; // of the largest snapshot so far
   private volatile boolean recordsStarts;
@@ -309,6 +311,33 @@ final class Checkpoints implements AutoCloseable {
                     committed)
                 : "checkpoints on storage are off: muster.checkpoint.persist=0",
         told);
+  }
+
+  /** Posts a {@link AgentEvent.CheckpointCommitted} if this node completes the checkpoint. */
+  void storeFallback(AgentAction.StoreFallback a, Consumer<AgentEvent> sink) {
+    // The master checks the storage of stand-ins only after their group has begun. Shards in
+    // separate folders would never become a checkpoint, and never be deleted.
+    if (a.spansNodes() && job.worker().hasStandIns() && isDefaultStorage() && notes().isEmpty()) {
+      return;
+    }
+    isFallbackAbandoned = new AtomicBoolean();
+    var admission = admission(0).until(isFallbackAbandoned::get);
+    var request = new FromWorker.Persist(a.generation(), a.step(), true, true, null);
+    Runnable done =
+        () -> sink.accept(new AgentEvent.CheckpointCommitted(a.generation(), a.step(), ""));
+    for (var worker : a.workers()) {
+      var name = snapshotsOf(worker);
+      Supplier<String> write =
+          () ->
+              Shards.persist(
+                  places, name, request, stores.of(storage()), owner(), job, admission, done);
+      var step = new Awaited(a.generation(), a.step());
+      writer.inBatch(step, name, sending(step, write, _ -> script.written()));
+    }
+  }
+
+  void abandonFallback() {
+    isFallbackAbandoned.set(true);
   }
 
   /** Writes the shard of one snapshot, at the same time as the other shards of its step. */

@@ -29,6 +29,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.function.BooleanSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -52,6 +53,27 @@ final class Shards {
   /** Called before a shard is written; throws if the shard must not be written. */
   interface Admission {
     void admit(SnapshotPoint point, long bytes) throws IOException;
+
+    /** Called while the shard is written; throws an {@link IllegalStateException} to end that. */
+    default void confirm() {}
+
+    /** Returns the same admission, which also ends a write as soon as the condition holds. */
+    default Admission until(BooleanSupplier isAbandoned) {
+      return new Admission() {
+        @Override
+        public void admit(SnapshotPoint point, long bytes) throws IOException {
+          confirm();
+          Admission.this.admit(point, bytes);
+        }
+
+        @Override
+        public void confirm() {
+          if (isAbandoned.getAsBoolean()) {
+            throw new IllegalStateException("the write gives way to a later save");
+          }
+        }
+      };
+    }
   }
 
   private Shards() {}
@@ -124,7 +146,7 @@ final class Shards {
         admission.admit(snapshot.point(), bytes);
       }
       long beganNs = System.nanoTime();
-      room.write(bytes, () -> Persist.write(snapshot, shard, writer));
+      room.write(bytes, () -> Persist.write(snapshot, shard, writer, admission::confirm));
       long ms = (System.nanoTime() - beganNs) / 1_000_000;
       LOG.info("shard written: step={} shard={} bytes={} ms={}", snapshot.step(), shard, bytes, ms);
     }

@@ -98,12 +98,16 @@ final class StateDesk implements AutoCloseable {
       }
       case FromWorker.Reserve m -> {
         Optional.ofNullable(m.gpuAddress()).ifPresent(address -> gpus.put(worker, address));
+        announceIfLast(worker, m, m.last());
         yield nearGpu(worker, () -> reserve(worker, m));
       }
       case FromWorker.Filled m -> nearGpu(worker, () -> filled(worker, m));
 
       case FromWorker.Recall recall -> resume(worker, recall);
-      case FromWorker.Persist persist -> execute(() -> persist(worker, persist));
+      case FromWorker.Persist persist -> {
+        announceIfLast(worker, persist, Boolean.TRUE.equals(persist.last()));
+        yield execute(() -> persist(worker, persist));
+      }
       // The listing that follows has the snapshots of all earlier requests.
       case FromWorker.FindState m -> {
         resuming = m.generation();
@@ -116,6 +120,13 @@ final class StateDesk implements AutoCloseable {
       }
       default -> false;
     };
+  }
+
+  /** The core ends a fallback checkpoint when the last save begins. */
+  private void announceIfLast(WorkerId worker, FromWorker request, boolean isLast) {
+    if (isLast) {
+      sink.accept(new AgentEvent.Said(worker, request));
+    }
   }
 
   /** Runs work that allocates or reads a buffer near the worker's GPU. */

@@ -402,6 +402,70 @@ class StateDeskTest {
     assertThat(answer(ToWorker.Persisted.class).problem()).isEmpty();
   }
 
+  private List<Long> storedAfterEarlierWrites() throws InterruptedException {
+    var listed = new LinkedBlockingQueue<AgentEvent>();
+    checkpoints.list(checkpoints.job(), listed::add);
+    var stored = ((AgentEvent.CheckpointsListed) listed.take()).stored();
+    return stored.stream().map(each -> each.step()).toList();
+  }
+
+  private void storeFallback(WorkerId worker) {
+    checkpoints.storeFallback(
+        new AgentAction.StoreFallback(List.of(worker), 1, 5, true), events::add);
+  }
+
+  private void keepShardsForBucket() throws Exception {
+    var place = "gated://" + folder.resolve("bucket");
+    checkpoints.of(job(new JobSpec.Checkpoint(1, 1, 0, 1, 5, 0, place, BulkCarrier.AUTO)));
+    GatedModule.gate = new CountDownLatch(0);
+    keep(ONE, 5, 0, 2);
+    keep(OTHER, 5, 1, 2);
+  }
+
+  @Test
+  void givenFallbackOfTwoNodes_whenTheLastShardIsWritten_thenTheStepIsCommitted() throws Exception {
+    keepShardsForBucket();
+    storeFallback(ONE);
+    assertThat(storedAfterEarlierWrites()).isEmpty();
+    storeFallback(OTHER);
+    assertThat(storedAfterEarlierWrites()).containsExactly(5L);
+    assertThat(events).containsOnlyOnce(new AgentEvent.CheckpointCommitted(1, 5, ""));
+  }
+
+  @Test
+  void givenFallbackUnderWay_whenAbandoned_thenItsShardIsNotFinished() throws Exception {
+    keepShardsForBucket();
+    storeFallback(ONE);
+    storedAfterEarlierWrites();
+    GatedModule.gate = new CountDownLatch(2);
+    storeFallback(OTHER);
+    while (GatedModule.gate.getCount() > 1) {
+      Thread.onSpinWait();
+    }
+    checkpoints.abandonFallback();
+    GatedModule.gate.countDown();
+    assertThat(storedAfterEarlierWrites()).isEmpty();
+    assertThat(events).noneMatch(AgentEvent.CheckpointCommitted.class::isInstance);
+
+    storeFallback(OTHER);
+    assertThat(storedAfterEarlierWrites()).containsExactly(5L);
+  }
+
+  @Test
+  void givenNodesThatMayShareNoFolder_whenStandInsHalt_thenNoShardIsLeftThere() throws Exception {
+    keep(ONE, 5, 0, 2);
+    storeFallback(ONE);
+    storedAfterEarlierWrites();
+    assertThat(checkpoints.opened().steps()).isEmpty();
+  }
+
+  @Test
+  void givenLastSave_whenItBegins_thenTheCoreIsTold() {
+    var request = new FromWorker.Persist(1, 5, true, true, null);
+    desk.takes(ONE, request);
+    assertThat(events).contains(new AgentEvent.Said(ONE, request));
+  }
+
   @Test
   void givenTwoRanks_whenTheySaveAndResume_thenNeitherWaitsForTheOther() throws Exception {
     persistTogether();

@@ -377,6 +377,8 @@ public final class SimulatedNode {
           cluster.groups().network().tried(this, trial, cluster::node);
       case AgentAction.TryNode trial ->
           SimulatedHealthCheck.play(this, cluster.node(trial.partner().node()), trial.trial());
+      // No simulated stop is cut short, so the simulator treats this write as one that is too slow.
+      case AgentAction.StoreFallback _, AgentAction.AbandonFallback _ -> {}
       case AgentAction.HoldSnapshots held -> memory().hold(held);
       case AgentAction.Persist _,
           AgentAction.Salvage _,

@@ -49,8 +49,20 @@ public final class Persist {
    */
   public static Manifest.Shard write(PinnedSnapshot snapshot, int shard, CheckpointWriter writer)
       throws IOException {
+    return write(snapshot, shard, writer, () -> {});
+  }
+
+  /**
+   * The same, for a write that its caller may end early.
+   *
+   * @param meanwhile called while the write advances; throws an {@link IllegalStateException} to
+   *     end the write
+   */
+  public static Manifest.Shard write(
+      PinnedSnapshot snapshot, int shard, CheckpointWriter writer, Runnable meanwhile)
+      throws IOException {
     try {
-      return new Persist(snapshot, shard).write(writer);
+      return new Persist(snapshot, shard).write(writer, meanwhile);
     } catch (SnapshotDamagedException | IllegalStateException e) {
       throw new IOException(
           "cannot write a shard: step="
@@ -71,10 +83,11 @@ public final class Persist {
     return new Persist(snapshot, shard).shares.stream().mapToLong(Share::bytes).sum();
   }
 
-  private Manifest.Shard write(CheckpointWriter writer) throws IOException {
+  private Manifest.Shard write(CheckpointWriter writer, Runnable meanwhile) throws IOException {
     SnapshotPoint at = snapshot.point();
     var tensors = shares.stream().map(this::tensor).toList();
-    var written = writer.writeShard(at.step(), at.generation(), shard, tensors, new Pinned());
+    var written =
+        writer.writeShard(at.step(), at.generation(), shard, tensors, new Pinned(meanwhile));
     writer.writePart(at.step(), at.generation(), at.worldSize(), written);
     return written;
   }
@@ -90,6 +103,11 @@ public final class Persist {
   private final class Pinned implements CheckpointWriter.Lender {
     private final Map<String, Share> byName =
         shares.stream().collect(Collectors.toMap(share -> share.entry().name(), share -> share));
+    private final Runnable meanwhile;
+
+    Pinned(Runnable meanwhile) {
+      this.meanwhile = meanwhile;
+    }
 
     /**
      * A block that is also one of the snapshot keeps its checksum. A share may instead begin within
@@ -112,6 +130,7 @@ public final class Persist {
 
     @Override
     public void renew() {
+      meanwhile.run();
       snapshot.renew();
     }
   }
