@@ -119,6 +119,9 @@ final class BufferAllocator {
       supplied.add(worker);
     } else if (wanted(request) > buffers.count()) {
       grow(MemoryPlan.COPIES_MAX, request, buffers, bytes, places);
+      if (buffers.count() == 1 && buffers.isInMemory() && !request.last()) {
+        replan(worker, request, buffers, bytes, places);
+      }
     }
     var held = checkpoints.held();
     int count = Math.max(buffers.count(), promised.getOrDefault(worker, 0));
@@ -255,6 +258,30 @@ final class BufferAllocator {
     }
   }
 
+  /**
+   * The room for a planned second buffer has gone. As in a first plan, the spares yield before that
+   * buffer does, and the user learns that a snapshot overwrites the only one.
+   */
+  private synchronized void replan(
+      WorkerId worker,
+      FromWorker.Reserve request,
+      SharedBuffers buffers,
+      long bytes,
+      SnapshotPlaces places)
+      throws IOException {
+    if (announcedCopies == 1) {
+      return;
+    }
+    var both = measure(bytes * request.savers(), MemoryPlan.COPIES_MAX, request, places).withOne();
+    if (both.givesUpSpare()) {
+      memory.giveUpSpares(both.figures());
+      grow(MemoryPlan.COPIES_MAX, request, buffers, bytes, places);
+    }
+    if (buffers.count() == 1) {
+      announce(worker, both);
+    }
+  }
+
   /** The ranks of a node allocate at the same step, so the first of them plans for all. */
   private synchronized MemoryPlan plan(
       WorkerId worker, FromWorker.Reserve request, long bytes, SnapshotPlaces places)
@@ -276,12 +303,16 @@ final class BufferAllocator {
     }
     plannedFor = request;
     diskBytes = usableBytes(places.folder());
-    var notice = plan.notice();
-    if (notice.isPresent() && plan.copies() != announcedCopies) {
-      announcedCopies = plan.copies();
+    announce(worker, plan);
+    return plan;
+  }
+
+  private void announce(WorkerId worker, MemoryPlan chosen) {
+    var notice = chosen.notice();
+    if (notice.isPresent() && chosen.copies() != announcedCopies) {
+      announcedCopies = chosen.copies();
       sink.accept(new AgentEvent.Said(worker, new FromWorker.Tuned(notice.get())));
     }
-    return plan;
   }
 
   private MemoryPlan measure(

@@ -32,6 +32,15 @@ record MemoryPlan(long stateBytes, int wanted, long memoryBytes, long sharedByte
     return hasReplicas && !onGpu && rarely && !rollsFarBack ? 1 : COPIES_MAX;
   }
 
+  /** Returns the plan of a node that had allocated one copy when its room was measured. */
+  MemoryPlan withOne() {
+    return new MemoryPlan(
+        stateBytes,
+        wanted,
+        stateBytes + Math.max(0, memoryBytes),
+        stateBytes + Math.max(0, sharedBytes));
+  }
+
   /** Returns 0 if snapshots go to disk. */
   int copies() {
     return fitting(Math.min(memoryBytes, sharedBytes));

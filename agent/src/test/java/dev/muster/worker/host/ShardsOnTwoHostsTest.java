@@ -46,6 +46,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /**
  * Two agents with a large shard each, in real files. The test acts as their ranks and their master.
@@ -295,6 +297,41 @@ class ShardsOnTwoHostsTest {
     first.ask(new FromWorker.Filled(generation, 1, 0, 1, false), ToWorker.Kept.class);
     first.ask(new FromWorker.Note("", null), ToWorker.Noted.class); // follows the allocation
     assertThat(first.buffers()).isEqualTo(2);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"true, 2, 0", "false, 1, 1"})
+  void givenNoRoomForTheSecondBuffer_thenSparesYield_orOneLineReportsTheSingleBuffer(
+      boolean doSparesFreeRoom, int buffers, int lines) throws Exception {
+    var stops = new ArrayList<AgentEvent>();
+    var memory =
+        new NodeMemory(
+            () -> doSparesFreeRoom && !stops.isEmpty() ? 1L << 40 : availableBytes,
+            List::of,
+            List::of,
+            stops::add);
+    var said = new ArrayList<AgentEvent>();
+    var places = first.checkpoints.places();
+    var allocator =
+        new BufferAllocator(first.checkpoints, memory, first.desk.copies(), said::add, () -> 0);
+    try (var arena = Arena.ofShared();
+        var writer = new SnapshotWriter(places, Checkpoints.name(first.worker))) {
+      StateFiles.create(folder.resolve("state"), STATE, arena);
+      var state = MappedState.read(folder.resolve("state"), arena);
+      for (long step = 1; step <= 3; step++) {
+        long bytes = writer.shared().describe(new SnapshotPoint(step, 1, 0, 2), state);
+        var request = first.request(step, false);
+        assertThat(allocator.reserve(first.worker, request, writer.shared(), bytes, places))
+            .isPresent();
+        writer.shared().complete(1, step);
+        availableBytes = 0; // before the allocation that follows the first snapshot
+      }
+      assertThat(writer.shared().count()).isEqualTo(buffers);
+    }
+    assertThat(stops).hasSize(1);
+    assertThat(said)
+        .hasSize(lines)
+        .allMatch(e -> e.toString().contains("gives up the second copy"));
   }
 
   @Test
