@@ -168,9 +168,15 @@ final class CheckpointsExportCommand implements Callable<Integer> {
   }
 
   /** The last step of a script that resumes from memory gets no snapshot. */
-  private static void requireNoLaterSuccess(CheckpointFolder folder, long chosen)
-      throws IOException {
-    var success = folder.result().filter(result -> result.state() == RunState.SUCCEEDED);
+  private void requireNoLaterSuccess(CheckpointFolder folder, long chosen) throws IOException {
+    var ended = folder.result();
+    if (ended.isEmpty()) {
+      var note =
+          "note: step %d may not be the run's last step, which Muster does not store for a script"
+              + " that resumes from memory; the final weights are those that the script saves";
+      spec.commandLine().getErr().println(note.formatted(chosen));
+    }
+    var success = ended.filter(result -> result.state() == RunState.SUCCEEDED);
     if (success.isPresent() && success.get().steps() > chosen) {
       throw UserError.failed(
           ("the run has succeeded, but no checkpoint has its final weights, so nothing is exported:"

@@ -203,14 +203,7 @@ class CheckpointsCommandTest {
   @CsvSource({"SUCCEEDED, 450, 1", "SUCCEEDED, 400, 0", "CANCELLED, 450, 0"})
   void givenFilesOfStep400_whenExported_thenASuccessWithLaterStepsNeedsTheFlag(
       RunState state, long steps, int exitCode) throws IOException {
-    var bytes = Arena.ofAuto().allocate(8, 8);
-    var files =
-        Stream.of("muster.files.0", "muster.file.0/weights")
-            .map(name -> NamedTensor.replicated(name, DType.UINT8, new long[] {8}, bytes))
-            .toList();
-    var writer = new CheckpointWriter(storage, "run-1");
-    writer.writePart(400, 1, 1, writer.writeShard(400, 1, 0, files));
-    writer.commitParts("job", 400, 1, 1);
+    writeFilesOfStep400(storage);
     Files.writeString(run.result(), "{\"state\": \"%s\", \"steps\": %d}".formatted(state, steps));
     var to = directory.resolve("exported");
 
@@ -221,6 +214,32 @@ class CheckpointsCommandTest {
       assertThat(execute("export", run(), "--step", "400", "--to", "" + to)).isZero();
     }
     assertThat(to.resolve("weights")).hasSize(8);
+    assertThat(err.toString()).isEmpty();
+  }
+
+  @Test
+  void givenFilesWithoutTheirRun_whenExported_thenTheStepIsNotPassedOffAsTheLast()
+      throws IOException {
+    var bare = directory.resolve("bare");
+    writeFilesOfStep400(new PosixStorage(bare));
+
+    assertThat(execute("export", "" + bare, "--to", "" + directory.resolve("newest"))).isZero();
+    assertThat(err.toString()).contains("step 400 may not be the run's last step");
+
+    var to = "" + directory.resolve("named");
+    assertThat(execute("export", "" + bare, "--step", "400", "--to", to)).isZero();
+    assertThat(err.toString()).isEmpty();
+  }
+
+  private static void writeFilesOfStep400(PosixStorage storage) throws IOException {
+    var bytes = Arena.ofAuto().allocate(8, 8);
+    var files =
+        Stream.of("muster.files.0", "muster.file.0/weights")
+            .map(name -> NamedTensor.replicated(name, DType.UINT8, new long[] {8}, bytes))
+            .toList();
+    var writer = new CheckpointWriter(storage, "run-1");
+    writer.writePart(400, 1, 1, writer.writeShard(400, 1, 0, files));
+    writer.commitParts("job", 400, 1, 1);
   }
 
   /** The scalar and then the matrix, behind the header: order of type, then of name. */
