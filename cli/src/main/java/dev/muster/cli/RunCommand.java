@@ -436,7 +436,7 @@ final class RunCommand implements Callable<Integer> {
   }
 
   private AttemptFolders attempts(RunFolder folder) {
-    var root = torchrun.logsOf(folder.root().getFileName().toString());
+    var root = AttemptFolders.unused(torchrun.logsOf(folder.root().getFileName().toString()));
     try {
       return new AttemptFolders(folder, root);
     } catch (IOException e) {

@@ -32,6 +32,17 @@ public final class AttemptFolders {
     }
   }
 
+  /**
+   * Returns the folder, with a number if an earlier start of the run has its name; null for null.
+   */
+  public static Path unused(Path root) {
+    var unused = root;
+    for (int start = 2; unused != null && Files.exists(unused); start++) {
+      unused = root.resolveSibling(root.getFileName() + "_" + start);
+    }
+    return unused;
+  }
+
   void formed(Event event) throws IOException {
     var places = LocalRanks.of(event);
     if (root == null || places.isEmpty()) {

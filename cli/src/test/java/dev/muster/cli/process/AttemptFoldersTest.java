@@ -53,6 +53,15 @@ class AttemptFoldersTest {
   }
 
   @Test
+  void givenFoldersOfEarlierStarts_whenTheRunResumes_thenEachStartGetsItsOwn() throws IOException {
+    for (var name : new String[] {"id", "id_2", "id_3"}) {
+      new AttemptFolders(folder(), AttemptFolders.unused(temp.resolve("id")));
+      assertThat(temp.resolve(name)).isDirectory();
+    }
+    assertThat(AttemptFolders.unused(null)).isNull();
+  }
+
+  @Test
   void givenAFolderThatIsThere_whenMade_thenRefused() throws IOException {
     Files.createDirectories(temp.resolve("id"));
     assertThatThrownBy(() -> new AttemptFolders(folder(), temp.resolve("id")))
