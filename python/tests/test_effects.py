@@ -10,6 +10,7 @@ import sys
 import tempfile
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -17,10 +18,11 @@ import torch
 from muster._agent import watch
 from muster._frameworks.rewritten.inventory import Inventory
 from muster._launch import blocked
-from muster._launch.effects import Effects
+from muster._launch.effects import NEEDS_EFFECTS, Effects, edited_sources
 from muster._launch.footprint import HOOKS_VARIABLE
 from muster._launch.host import HostNotes
 from muster._launch.prelude import _seed_generators
+from muster._launch.roll_call import RollCall
 from muster._launch.sources import Sources
 from muster._launch.spare import OutsideGuard
 from muster._objects import late_changes
@@ -38,12 +40,12 @@ def host(tmp_path, monkeypatch):
 
 
 @contextlib.contextmanager
-def prelude(host, resumes=False, is_spare=False, lines=None, size=2, generation=None, step=0):
+def prelude(host, resumes=False, is_spare=False, lines=None, size=2, generation=None, step=0, edited=b""):
     def give_up(reason):
         raise InterruptedError(reason)
 
     say = [].append if lines is None else lines.append
-    effects = Effects(host, None, generation or time.monotonic_ns(), size, resumes or is_spare, say, step=step)
+    effects = Effects(host, None, generation or time.monotonic_ns(), size, resumes or is_spare, say, step=step, edited=edited)
     guard = OutsideGuard(give_up) if is_spare else None
     try:
         yield effects
@@ -259,6 +261,50 @@ def test_a_new_host_gets_large_sources_as_they_were(host, tmp_path):
     sources = Sources(HostNotes(tmp_path / "new" / "n1.sock"), True, packed, [].append)
     sources.end()
     assert len(sources.read("large.py")) == len(source)
+
+
+def sources_of_rerun(hosts, generation, size):
+    """Returns what the first rank of each host reads when all ranks run the script again."""
+    store, read = torch.distributed.HashStore(), []
+    rolls = [RollCall(store, {"worldSize": len(hosts)}, lambda seconds: False) for _ in hosts]
+    with ThreadPoolExecutor(len(hosts)) as pool:
+        shared = list(pool.map(lambda roll, host: roll.share("sources", edited_sources(host, generation, size)), rolls, hosts))
+    for host, edited in zip(hosts, shared):
+        with prelude(host, resumes=True, size=size, generation=generation, edited=edited) as effects:
+            read.append((effects.sources.read(os.path.abspath("loss.py")).decode(), Path("config.yaml").read_text()))
+    return read
+
+
+@pytest.fixture
+def hosts(host, tmp_path):
+    """A host that has begun the run with files that say "first", and a new host."""
+    for name in ("loss.py", "config.yaml"):
+        Path(name).write_text("first")
+    sources_of_rerun([host], 1, 2)
+    (tmp_path / "new").mkdir()
+    return [host, HostNotes(tmp_path / "new" / "n1.sock")]
+
+
+@pytest.mark.parametrize("size, settings", [(2, "first"), (4, "edited")])
+def test_all_ranks_read_the_same_sources_when_they_rerun_the_script_with_a_new_host(hosts, size, settings):
+    for name in ("loss.py", "config.yaml"):
+        Path(name).write_text("edited")
+    assert sources_of_rerun(hosts, 2, size) == [("first", settings)] * 2
+    assert sources_of_rerun(hosts[1:], 3, size) == [("first", settings)]
+
+
+def test_a_host_offers_no_file_that_is_unchanged_or_gone_or_that_the_script_rewrites(hosts):
+    assert not edited_sources(hosts[0], 2, 2)
+    os.remove("loss.py")
+    Path("config.yaml").write_text("edited")
+    hosts[0].note(f"rewritten {os.path.abspath('config.yaml')}")
+    assert not edited_sources(hosts[0], 2, 2)
+
+
+def test_a_host_whose_script_needs_its_effects_takes_no_former_configuration(hosts):
+    Path("config.yaml").write_text("edited")
+    hosts[1].note(NEEDS_EFFECTS)
+    assert sources_of_rerun(hosts, 2, 2)[1] == ("first", "edited")
 
 
 def test_a_later_process_reads_a_configuration_file_as_it_was(host):

@@ -16,7 +16,7 @@ from .native_writes import MAPPED, NativeFile, NativeWrites
 from .own_output import OwnOutput
 from .record import Record
 from .saved_files import SavedFiles
-from .sources import Sources
+from .sources import Sources, pack_edited, unpack_edited
 from .trained_files import TrainedFiles
 
 LAST_START = "last start"
@@ -49,6 +49,17 @@ def next_start(former: ScriptStart | None, generation: int, world_size: int, res
     return ScriptStart(generation, world_size, now, resumes and former is not None, False)
 
 
+def edited_sources(host: HostNotes, generation: int, world_size: int) -> bytes:
+    """Returns what a new host needs to read the same sources as this host, when all ranks run the script again and resume."""
+    start = next_start(_last_start(host), generation, world_size, True, time.time())
+    return pack_edited(host, with_settings=start.skips and not host.has(NEEDS_EFFECTS)) if start.repeats else b""
+
+
+def _last_start(host: HostNotes) -> ScriptStart | None:
+    noted = host.noted(LAST_START)
+    return ScriptStart(*json.loads(noted)) if noted else None
+
+
 class Effects:
     """Made before the script starts.
 
@@ -56,6 +67,7 @@ class Effects:
     resumes: the ranks run the script together, and then continue from a step
     first: the footprint of the run's first prelude, if this is a later prelude
     step: the step after which training resumes; 0 in a spare
+    edited: the `edited_sources` of a host in the group
     """
 
     def __init__(
@@ -68,10 +80,10 @@ class Effects:
         say: Callable[[str], None],
         first: Footprint = NO_FOOTPRINT,
         step: int = 0,
+        edited: bytes = b"",
     ) -> None:
         self._host, self._say = host, say
-        noted = host.noted(LAST_START)
-        former = ScriptStart(*json.loads(noted)) if noted else None
+        former = _last_start(host)
         if record:
             self.start = ScriptStart(record.generation, record.size, record.began, True, True)
         else:
@@ -85,7 +97,8 @@ class Effects:
         for file in native:
             if file.kind == MAPPED:  # a mapping would stay with the substitute file that `RunFiles` gives the script
                 host.note(f"rewritten {file.path}")
-        self.sources = Sources(host, self.start.repeats, record.sources if record else b"", say)
+        former_sources = unpack_edited(edited, with_settings=not host.has(NEEDS_EFFECTS))
+        self.sources = Sources(host, self.start.repeats, record.sources if record else b"", say, former_sources)
         self._folders, self.own_output = Folders(first, say), OwnOutput(host, first.absent, say)
         self.trained = TrainedFiles(step if resumes else 0, say)
         self.files = RunFiles(host, self.sources, self._folders, self.trained, self.start.began if skips else None)

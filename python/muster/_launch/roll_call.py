@@ -69,6 +69,13 @@ class RollCall:
         """From the other members."""
         return Record.loads(self._get("record"))
 
+    def share(self, name: str, offer: bytes) -> bytes:
+        """Waits for all members, and returns the first offer that is not empty, or else no bytes."""
+        if offer and self._store.add(f"{name}/offers", 1) == 1:
+            self._store.set(f"{name}/first", offer)
+        self.barrier(name)
+        return self._get(f"{name}/first") if self._store.add(f"{name}/offers", 0) else b""
+
     def barrier_of_newcomers(self) -> None:
         """On a new host one of them downloads or tokenizes, and the others wait for it."""
         self._barriers += 1

@@ -27,7 +27,7 @@ from ..run import GroupEnded
 from .as_whole import Successor
 from .blocked import BlockedWatch
 from .collectives import Recorder, Replayer
-from .effects import Effects
+from .effects import Effects, edited_sources
 from .footprint import NO_FOOTPRINT, Footprint
 from .native_writes import NativeWrites
 from .prelude import Prelude, register_fake_backend
@@ -65,7 +65,7 @@ class Start:
     def __init__(self, worker: ScriptWorker, adapted: Collection[str], on_backward: Callable[[], None], successor: Successor | None) -> None:
         self._worker, self._successor = worker, successor
         self._host = worker.host
-        self._has_trained = False
+        self._has_trained, self._edited = False, b""
         run_note.use(worker.agent)
         offered = None if successor else self._host.offered()
         form = self._begin_ahead(offered) if offered else self._begin_with_rank()
@@ -81,7 +81,8 @@ class Start:
         if self.way is Way.TOGETHER:
             worker.begin_attempt(form)
             muster_launchers.begin(when_imported)
-        self.effects = Effects(self._host, record, form["generation"], form["worldSize"], resumes, say, self._first, form.get("startStep", 0))
+        step = form.get("startStep", 0)
+        self.effects = Effects(self._host, record, form["generation"], form["worldSize"], resumes, say, self._first, step, self._edited)
         if self.way is Way.TOGETHER:
             if form["localRank"] == 0 and not self.effects.skips:
                 self.effects.trained.prelude_begins()
@@ -140,8 +141,10 @@ class Start:
         as_whole = self._host.why_as_whole()
         roll.answer(True, as_whole, not as_whole and worker.starts_from_files() is True)
         worker.tell("joined")
+        self._edited = b""
         if roll.newcomers == worker.form["worldSize"]:
             self.way = Way.TOGETHER
+            self._share_sources()
             worker.run_script()
         elif roll.as_whole:  # the other members retire
             worker.is_over(None)
@@ -149,6 +152,13 @@ class Start:
         else:
             self.way, self.record = Way.ALONE, roll.take()
             worker.enter_fake_group()
+
+    def _share_sources(self) -> None:
+        """No member has a record, so a new host would read edited files that the other hosts read as they were."""
+        form = self._worker.form
+        if form["startStep"] and not self.roll.as_whole:
+            offer = edited_sources(self._host, form["generation"], form["worldSize"]) if form["localRank"] == 0 else b""
+            self._edited = self.roll.share("sources", offer)
 
     # ---- while the prelude runs
 

@@ -43,6 +43,15 @@ class Notes:
     def noted(self, subject: str) -> bytes | None:
         return self._read(_name_of(subject))
 
+    def append(self, subject: str, content: bytes) -> None:
+        """Adds to a note that other processes may add to at the same time."""
+        with contextlib.suppress(OSError):
+            descriptor = os.open(self._folder / _name_of(subject), os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+            try:
+                os.write(descriptor, content)
+            finally:
+                os.close(descriptor)
+
     def open(self, subject: str) -> int:
         """Returns the descriptor of a note that changes in each step; -1 if the note cannot be written."""
         try:
