@@ -205,6 +205,14 @@ final class Checkpoints implements AutoCloseable {
     return runFolder.isDefaultForCheckpoints(job.checkpoint().folder());
   }
 
+  /**
+   * Whether each node may have a folder of its own. Shards in separate folders would never become a
+   * checkpoint, and never be deleted. The nodes of a named run find each other in its location.
+   */
+  boolean mayBeUnshared() {
+    return isDefaultStorage() && notes().isEmpty();
+  }
+
   /** For a welcome: where workers keep their snapshots. */
   List<String> snapshots() {
     return job.checkpoint().saves() ? List.of(shared.toString(), disk.toString()) : List.of();
@@ -315,9 +323,8 @@ final class Checkpoints implements AutoCloseable {
 
   /** Posts a {@link AgentEvent.CheckpointCommitted} if this node completes the checkpoint. */
   void storeFallback(AgentAction.StoreFallback a, Consumer<AgentEvent> sink) {
-    // The master checks the storage of stand-ins only after their group has begun. Shards in
-    // separate folders would never become a checkpoint, and never be deleted.
-    if (a.spansNodes() && job.worker().hasStandIns() && isDefaultStorage() && notes().isEmpty()) {
+    // The master checks the storage of stand-ins only after their group has begun.
+    if (a.spansNodes() && job.worker().hasStandIns() && mayBeUnshared()) {
       return;
     }
     isFallbackAbandoned = new AtomicBoolean();

@@ -156,8 +156,8 @@ public final class LastSnapshot {
   /** Each node writes its shards, and the last node commits. */
   private void write(List<Found> shards) {
     var point = shards.getFirst().point();
-    if (shards.size() < point.worldSize() && checkpoints.isDefaultStorage()) {
-      return; // the other nodes may have folders of their own
+    if (shards.size() < point.worldSize() && checkpoints.mayBeUnshared()) {
+      return;
     }
     var request = new FromWorker.Persist(point.generation(), point.step(), true, true, null);
     var written = shards.stream().map(_ -> new CompletableFuture<String>()).toList();

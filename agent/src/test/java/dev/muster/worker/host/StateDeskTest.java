@@ -41,6 +41,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * The test simulates workers that have no writer of snapshots. Their state is a tensor of seven
@@ -60,6 +62,7 @@ class StateDeskTest {
   private final List<ReceivingRank> ranks = new ArrayList<>();
   private List<Long> keeps;
   private Long keepFreeBytes;
+  private RunFolder run;
   private Pages pages;
   private Checkpoints checkpoints;
   private StateDesk desk;
@@ -68,7 +71,8 @@ class StateDeskTest {
   void open() throws IOException {
     var shared = Files.createDirectory(folder.resolve("shm"));
     pages = new Pages(shared);
-    checkpoints = new Checkpoints(NODE, shared, RunFolder.create(folder.resolve("run")));
+    run = RunFolder.create(folder.resolve("run"));
+    checkpoints = new Checkpoints(NODE, shared, run);
     checkpoints.of(job(new JobSpec.Checkpoint(1, 1, 0, 1, 5, 0, "", BulkCarrier.AUTO)));
     var memory = new NodeMemory(() -> availableBytes, List::of, List::of, events::add);
     desk =
@@ -457,6 +461,22 @@ class StateDeskTest {
     storeFallback(ONE);
     storedAfterEarlierWrites();
     assertThat(checkpoints.opened().steps()).isEmpty();
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {true, false})
+  void givenFailedRunOfTwoNodes_whenItsFolderIsTheDefault_thenOnlyNamedRunsWriteTheirShards(
+      boolean isNamed) throws Exception {
+    if (isNamed) {
+      Files.writeString(run.runId(), "id");
+    }
+    checkpoints.belongTo("run");
+    var savesFiles = new FromWorker.SavesFiles(1, 0, List.of(), "", true);
+    checkpoints.script().observe(new AgentEvent.Said(ONE, savesFiles));
+    keep(ONE, 5, 0, 2);
+    var last = new LastSnapshot(checkpoints, new LocationTrace(run), run, NODE);
+    assertThat(last.secure(true)).as("the snapshot stays until the step is committed").isTrue();
+    assertThat(checkpoints.opened().steps()).hasSize(isNamed ? 1 : 0);
   }
 
   @Test
