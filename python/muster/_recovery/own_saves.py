@@ -49,14 +49,15 @@ class OwnSaves:
         self._write(stores=True)
 
     @tolerated("note a checkpoint of the script")
-    def saved(self, path: Any, step: int, may_wait: bool = False) -> None:
+    def saved(self, path: Any, step: int, may_wait: bool = False, content: str | None = None) -> None:
         """Called after the save is complete.
 
-        may_wait: the script may save small files in every step, so the note reaches the storage only now and then"""
-        series, name = self._noted["series"], _digest(re.sub(r"\d+", "", str(path)))
-        if series.get(name) != [step, _digest(path)]:
+        may_wait: the script may save small files in every step, so the note reaches the storage only now and then
+        content: replaces the path in `step_of`, for a checkpoint that is recognized after the script has loaded it"""
+        series, name, entry = self._noted["series"], _digest(re.sub(r"\d+", "", str(path))), [step, _digest(content or path)]
+        if series.get(name) != entry:
             series.pop(name, None)
-            self._noted["series"] = dict([*series.items(), (name, [step, _digest(path)])][-SERIES_MAX:])
+            self._noted["series"] = dict([*series.items(), (name, entry)][-SERIES_MAX:])
             self._write(stores=not may_wait or time.monotonic() - self._stored_at >= STORE_SECONDS)
 
     def accept(self) -> None:
@@ -82,16 +83,17 @@ class OwnSaves:
         return [int(step) for step, _ in self._noted["series"].values()]
 
 
-def saved(path: Any, step: int, may_wait: bool = False) -> None:
+def saved(path: Any, step: int, may_wait: bool = False, content: str | None = None) -> None:
     """Called by all ranks, or only by the ranks that save."""
     if current and os.environ.get("RANK") == "0":
-        current.saved(path, step, may_wait)
+        current.saved(path, step, may_wait, content)
 
 
-def watch_torch_save(patches: Patches, step: Callable[[], int | None]) -> None:
+def watch_torch_save(patches: Patches, step: Callable[[], int | None], content: Callable[[], str | None] = lambda: None) -> None:
     """Notes each `torch.save`, for a loop without a framework's checkpoints.
 
-    step: returns the count that the script would restore from a checkpoint of this moment; None for a save of Muster's own"""
+    step: returns the count that the script would restore from a checkpoint of this moment; None for a save of Muster's own
+    content: as for `OwnSaves.saved`"""
 
     def save(plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
         result = plain(*arguments, **named)
@@ -99,7 +101,7 @@ def watch_torch_save(patches: Patches, step: Callable[[], int | None]) -> None:
         path = target if isinstance(target, (str, os.PathLike)) else getattr(target, "name", None)
         count = step() if isinstance(path, (str, os.PathLike)) else None
         if count:
-            saved(path, count, may_wait=True)
+            saved(path, count, may_wait=True, content=content())
         return result
 
     patches.wrap(torch, "save", save)

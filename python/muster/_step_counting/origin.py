@@ -31,7 +31,7 @@ class Origins:
         ahead: the updates in the optimizer's count that were no steps; the checkpoints of the first start include them too
         """
         notes = [] if is_first_start else read_lines(self._file)
-        sample, writes = _sample(optimizer), sum(parameter._version for parameter in _trained(optimizer))
+        sample, writes = sample_of(optimizer), sum(parameter._version for parameter in _trained(optimizer))
         count = max(0, count_in(optimizer) - max(ahead, notes[0].get("ahead", 0) if notes else 0))
         if not notes:
             self._write("w", step=count, sample=sample, writes=writes, ahead=ahead)
@@ -43,7 +43,7 @@ class Origins:
         return count or (0 if is_new else None)
 
     def saved(self, optimizer: Any, step: int) -> None:
-        self._write("a", step=step, sample=_sample(optimizer))
+        self._write("a", step=step, sample=sample_of(optimizer))
 
     @tolerated("note a step in the run folder")
     def _write(self, mode: str, **note: Any) -> None:
@@ -79,7 +79,7 @@ def _trained(optimizer: Any) -> list[torch.Tensor]:
 
 
 @tolerated("sample the weights, by which a restart finds its step")
-def _sample(optimizer: Any) -> str:
+def sample_of(optimizer: Any) -> str:
     """Leaves out subclasses, which may communicate when they are read, and tensors whose memory FSDP has freed."""
     plain = [each for each in _trained(optimizer) if type(each) in (torch.Tensor, torch.nn.Parameter) and each.device.type in ("cpu", "cuda")]
     dense = [each for each in plain if each.layout == torch.strided and each.is_contiguous() and each.untyped_storage().nbytes()]

@@ -71,13 +71,14 @@ def _require_chosen_step(facts: Facts, number: int) -> None:
             note.write(b"noted")
 
 
-def prefer_newer_in_place(run: Run, find_own_step: Callable[[], int], counts_from_own: bool = False) -> None:
+def prefer_newer_in_place(run: Run, find_own_step: Callable[[], int], counts_from_own: bool = False, origin: str | None = None) -> None:
     """Called by all ranks before `run.restore`. If the script's checkpoint is newer than the saved state, new processes load it.
 
-    counts_from_own: the run counts its steps from the checkpoint with which it began, and not from the training's first step"""
+    counts_from_own: the run counts its steps from the checkpoint with which it began, and not from the training's first step
+    origin: the name under which `OwnSaves.step_of` finds that beginning"""
     saves, point = follow_own_saves(), Point.of(run.form)
     if not run.step and run.rank == 0:
-        saves.begins(find_own_step())
+        saves.begins(find_own_step(), origin)
     if point and not any(gather(run._former is not None)):  # a survivor has trained since the master last compared the two states
         own_step, first_step = gather((find_own_step(), saves.first_step) if run.rank == 0 else None)[0]
         if not counts_from_own or first_step is not None:

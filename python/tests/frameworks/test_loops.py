@@ -27,6 +27,7 @@ from muster._objects import whole_copies
 from muster._position.reading_wait import ReadingWait
 from muster._recovery import own_saves
 from muster._state.running_statistics import Statistics
+from muster.adapters import _resuming
 
 SET_UP = """
 import itertools, threading, torch, muster
@@ -459,6 +460,76 @@ for batch in loader:
     session.form, session.will_be_restored = {"restoreFrom": place}, lambda: True
     play(text, session, 2)
     assert found == [step]
+
+
+OWN_RESUME = f"""
+import os
+optimizer = torch.optim.SGD(model.parameters(), lr=%s)
+{ACCELERATE}
+start = 0
+if os.path.exists("last.pt"):
+    saved = torch.load("last.pt")
+    model.load_state_dict(saved["model"])
+    start = %s
+for index in range(6 - start):
+    batch = torch.full((2, 3), start + index + 1.0)
+    {STEP}
+    result.append(start + index)
+    torch.save({{"model": model.state_dict(), "step": start + index + 1}}, "last.pt")
+    mark()
+"""
+
+
+class OwnCheckpointWins(BaseException):
+    pass
+
+
+@pytest.mark.parametrize(
+    ("place", "is_new_start", "rate", "start", "own_step"),
+    [
+        ("storage", False, 0.1, "saved['step']", 4),
+        ("memory", True, 0.1, "saved['step']", 4),
+        ("memory", False, 0.1, "saved['step']", 0),
+        ("storage", False, 0.1, "0", 0),
+        ("storage", False, 0.0, "saved['step']", 0),
+    ],
+    ids=["stored state", "snapshot of an earlier start", "snapshot of this start", "only weights", "weights that stand still"],
+)
+def test_a_newer_checkpoint_of_torch_save_is_not_mixed_with_an_older_state_under_sgd(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, place: str, is_new_start: bool, rate: float, start: str, own_step: int
+) -> None:
+    """A start with other arguments takes the script's new settings, and would take `start` from the later checkpoint too."""
+    text, states, found = OWN_RESUME % (rate, start), [], []
+    monkeypatch.chdir(tmp_path)
+    expected, _ = play(text, None)
+    (tmp_path / "last.pt").unlink()
+
+    def compare(run: Any, find_own_step: Any, origin: Any = None, **_: Any) -> None:
+        if not run.step:
+            saves.begins(find_own_step(), origin)
+            return
+        run.step, run.saved = 2, next(saved for step, saved in reversed(states) if step == 2)
+        run.form = {"restoreFrom": place}
+        if not is_new_start:
+            _resuming.host_notes().note(_resuming.HAS_TRAINED)
+        found.append(find_own_step())
+        if found[0] > run.step:
+            raise OwnCheckpointWins
+
+    class Storing(Session):
+        def _save(self) -> None:
+            super()._save()
+            states.append((self.step, self.saved))
+            sys.argv[1:] = ["--resume"] if own_step else []  # for the next start
+
+    saves = own_saves.OwnSaves(tmp_path)
+    monkeypatch.setattr(sys, "argv", ["train.py"])
+    monkeypatch.setenv("MUSTER_SOCKET", str(tmp_path / "socket"))
+    monkeypatch.setattr("muster._frameworks.rewritten.state.prefer_newer_in_place", compare)
+    monkeypatch.setattr(own_saves, "current", saves)
+    with contextlib.suppress(OwnCheckpointWins):
+        assert play(text, Storing(survives=False), 3)[0] == expected
+    assert found == [own_step]
 
 
 def test_a_loop_in_another_module_takes_a_decorator(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

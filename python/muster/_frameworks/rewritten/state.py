@@ -23,10 +23,10 @@ from ..._snapshots.client import STORAGE
 from ..._state.perrank import Early, PerRank, _is_metric, _Metric
 from ..._state.plain import PlainState
 from ..._state.validation import StateError
-from ..._step_counting.origin import count_in
+from ..._step_counting.origin import count_in, sample_of
 from ..._tensors.memory import size_of
 from ..._tensors.readback import Contents
-from ...adapters._resuming import prefer_newer_in_place
+from ...adapters._resuming import HAS_TRAINED, host_notes, prefer_newer_in_place
 from ...run import Run
 from .. import ddp
 from . import passes, update_code
@@ -94,6 +94,7 @@ class LoopState:
         self._own = Origin(plan.shape, int(os.environ["WORLD_SIZE"]), [plan.source, *map(stand_in, sys.argv[1:])], scalars, [])
         self._origin = b""
         self._own_count = self._count()  # more than 0 if the script has loaded a checkpoint
+        self._own_weights, self._own_settings = sample_of(inventory.optimizers[0]), repr(sorted(scalars.items()))
         self._saved: Any = None
         self.follows_script = False
 
@@ -101,8 +102,26 @@ class LoopState:
         return max(map(count_in, self.inventory.optimizers))
 
     def _own_step(self, run: Run) -> int:
-        """A snapshot in memory is recent, and resumes more exactly than the script would."""
-        return max(self._own_count, self.framework.own_step() if run.form.get("restoreFrom") == STORAGE else 0)
+        """A snapshot in memory is recent, and resumes more exactly than the script would. But a new start may take the script's
+        settings, and those from a later checkpoint do not fit the snapshot."""
+        saves, is_stored = own_saves.current, run.form.get("restoreFrom") == STORAGE
+        steps = [self._own_count, self.framework.own_step() if is_stored else 0]
+        has_counters = saves and saves.first_step is not None and saves.step_of(self._own_settings) is None  # and not only weights
+        if saves and run.step and has_counters and (is_stored or not host_notes().has(HAS_TRAINED)):
+            steps += [self.framework.own_step(), saves.step_of(self._own_weights) or 0]
+        return max(steps)
+
+    def _watch_saves(self, run: Run) -> None:
+        """SGD counts no steps, so a later start looks up the weights that its script has loaded."""
+
+        def step() -> int:
+            return self._count() or ((own_saves.current and own_saves.current.first_step) or 0) + run.step
+
+        def weights() -> str | None:
+            sample = sample_of(self.inventory.optimizers[0])
+            return None if sample == self._own_weights else sample  # values that stand still would pass for any step
+
+        own_saves.watch_torch_save(self._patches, step, weights)
 
     def _check_models(self) -> None:
         inventory = self.inventory
@@ -156,9 +175,9 @@ class LoopState:
         current: returns a record once the loop runs, else None"""
         inventory = self.inventory
         self.framework.join(run)
-        prefer_newer_in_place(run, lambda: self._own_step(run), counts_from_own=True)
+        prefer_newer_in_place(run, lambda: self._own_step(run), counts_from_own=True, origin=self._own_settings)
         self._patches = Patches()
-        own_saves.watch_torch_save(self._patches, self._count)
+        self._watch_saves(run)
         for parameter, flag in zip(inventory.parameters, self._trainable):
             parameter.requires_grad_(flag)
         for wrapper in self._wrappers:
