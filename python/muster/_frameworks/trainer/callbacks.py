@@ -74,10 +74,18 @@ class Callbacks:
         self._epoch = epoch
         self._begin("on_epoch_begin", lambda _: False)
 
+    def repeated_at(self, epoch: int) -> list[LateCode]:
+        """The script's hooks that `epoch_begins` calls when this epoch is resumed."""
+        due = [each for name, each in self.named().items() if epoch != self._epoch or self._is_due(("on_epoch_begin", name))]
+        return late_code.of_hooks(due, ["on_epoch_begin"], "transformers")
+
+    def _is_due(self, key: tuple[str, str]) -> bool:
+        return key not in self._begun or key in self.collective
+
     def _begin(self, event: str, held_back: Callable[[Any], bool]) -> None:
         for name, callback in self.named().items():
             key = event, name
-            if not held_back(callback) and (key not in self._begun or key in self.collective):
+            if not held_back(callback) and self._is_due(key):
                 before = collectives()
                 try:
                     self.deliver(callback, event)

@@ -7,6 +7,7 @@ Trainer.
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import math
 import sys
@@ -24,10 +25,11 @@ from ..._state import added_groups
 from ..._state.collective_state_dict import collectives
 from ..._state.perrank import PerRank
 from ..._state.plain import PlainState
+from ..._state.rankplan import STATE_LOST
 from ...run import Run
 from .. import accelerate_state
 from ..ddp import FormerWrappers
-from . import checkpoints, objects, own_checkpoints, own_skip
+from . import checkpoints, objects, own_checkpoints, own_skip, repeated_hooks
 from .batch import GlobalBatch
 from .callbacks import STEP_END, Callbacks
 from .hooks import LoopHooks, Method
@@ -225,7 +227,7 @@ class TrainingLoop(LoopHooks):
         run, trainer, progress = self._run, self._trainer, self._progress
         self._resumes = False
         if not progress.closed:
-            with added_groups.repeated():
+            with added_groups.repeated(), self._keeping_restored_state():
                 self._kept.callbacks.epoch_begins(progress.epoch, resumed=True)
             self._load_progress()
         if run.tail_pending:
@@ -237,6 +239,16 @@ class TrainingLoop(LoopHooks):
             self._tail_of_step(functools.partial(type(trainer)._maybe_log_save_evaluate, trainer), arguments)
         if not self._in_tail:
             run.begin_step()
+
+    def _keeping_restored_state(self) -> contextlib.AbstractContextManager[None]:
+        run, hooks = self._run, self._kept.callbacks.repeated_at(self._progress.epoch)
+        if not hooks:
+            return contextlib.nullcontext()
+        text = (
+            f"after step {run.step} the recovery has called {', '.join(f'`{each.name}`' for each in hooks)} again, and cannot undo"
+            " what that has done to large frozen weights or to the optimizer's state. Make such changes in `on_step_begin` instead"
+        )
+        return repeated_hooks.undone(self._restored, lambda: run.doubt(STATE_LOST, text))
 
     def _batches(self, loader: Any, skip: int) -> Iterator[Any]:
         if self._recovers and self._epochs == 1:
