@@ -9,6 +9,7 @@
 - `held` walks a value of a framework, such as a metric, which `packing` and `small_tensors` read only when it has changed.
 
 `entries` follows edits within a long container, `late_folders` the folders that training makes, and `load_check` test-loads a copy.
+`read_counters` finds the numbers that reading data changes.
 `ownership` says which objects are not the script's, and `late_code` which of the script's functions a failed rank may have left unfinished.
 Among the `loop_variables` of a `muster.elastic` loop, `outer_generators` are restored, and `unregistered` reports other state.
 """

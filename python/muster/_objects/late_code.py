@@ -25,7 +25,7 @@ def of_hooks(owners: Iterable[Any], hooks: Sequence[str], *frameworks: str) -> l
         functions = [function_of(inspect.getattr_static(each, hook, None)) for each in (type(owner), owner)]
         own = {each for each in functions if each and not f"{each.__module__}.".startswith(stock) and not _is_stateless(owner, each)}
         if own:
-            is_conditional = any(_calls_after_branch(code) for function in own for code in _reached(function, type(owner)))
+            is_conditional = any(_calls_after_branch(code) for function in own for code in reached(function, type(owner)))
             found.append(LateCode(f"{type(owner).__name__}.{hook}", is_conditional))
     return found
 
@@ -71,7 +71,7 @@ def _is_stateless(*values: Any) -> bool:
     return any(value is each for value in values for each in declared_stateless)
 
 
-def _reached(hook: types.FunctionType, kind: type) -> Iterator[types.CodeType]:
+def reached(hook: types.FunctionType, kind: type) -> Iterator[types.CodeType]:
     """Its code, and that of the functions in its module and of the script's methods of its class that it names."""
     waiting, seen = [hook], {hook}
     while waiting:

@@ -27,6 +27,7 @@ from .graph import Graph, Roots
 from .late_folders import LateFolders, Made
 from .load_check import LoadCheck
 from .nodes import Attributes, RandomState
+from .read_counters import ReadCounters
 from .sweep import Slot, Sweep
 
 DEEP_SHARE = 0.15  # of the budget for checks
@@ -90,6 +91,7 @@ class ScriptState:
     def __init__(self) -> None:
         self.has_failed = False
         self.buffers_differ: bool | None = None  # between the ranks before step 1; None if this process was not there
+        self.read_counters = ReadCounters()
         self._graph: Graph | None = None
         self._folders, self._load_check = LateFolders({}, {}), LoadCheck(self._tell)
         self._sweep, self._copier = Sweep({}), Copier({})
@@ -110,6 +112,7 @@ class ScriptState:
 
     def fail(self, error: Exception) -> None:
         self.has_failed, self._graph, self._large = True, None, {}
+        self.read_counters = ReadCounters()
         self._record = EMPTY._replace(uncopied=[STOPPED], is_resumed=self._record.is_resumed)
         self._run.tuned(f"{self._consequence()}, because Muster no longer records the script's own objects: {error!r:.200}")
 
@@ -170,6 +173,8 @@ class ScriptState:
             given = roots()
             self._graph = graph = Graph(given)
             self._folders = LateFolders(graph.nodes, given.held)
+            self.read_counters.find(graph)
+            self.read_counters.leave_out(self._record.ahead)
             for index in range(len(self._optimizers)):
                 graph.nodes[_of_optimizer(index)] = OptimizerState(functools.partial(self._optimizer, index))
             self._sweep, self._copier = Sweep(graph.nodes), Copier(graph.paths)
@@ -232,6 +237,7 @@ class ScriptState:
         if not (self._graph and self._is_saved):
             return
         record, run = self._record, self._run
+        self.read_counters.leave_out(record.ahead)
         self._adopt_files(self._graph)
         self._folders.make(record.folders)
         now = self._copier.copy(self._changes(), reused={}, deep=True).entries
@@ -391,6 +397,10 @@ class ScriptState:
             moved = [slot for slots in late_changes.between(before, self._small_entries()) for slot in slots]
             ahead = {slot: type(values.get(slot)) in (int, float) or isinstance(graph.nodes[slot[0]], RandomState) for slot in moved}
             ahead.update({(graph.paths[id(each)], ""): False for each in generators if id(each) in graph.paths})
+            has_cache = any(type(values.get(slot)) not in (int, float) and not isinstance(graph.nodes[slot[0]], RandomState) for slot in moved)
+            if not (has_cache or self.read_counters.has_opened()):  # a counter might describe what a new process lacks
+                ahead = {slot: is_told for slot, is_told in ahead.items() if slot not in self.read_counters}
+            self.read_counters.leave_out(ahead)
             self._record = self._record._replace(ahead={**self._record.ahead, **ahead})
 
 

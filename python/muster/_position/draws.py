@@ -60,22 +60,26 @@ def _is_transform(value: Any) -> bool:
 
 
 class Draws:
-    """The default generators on the CPU, and a loader's own. States are values that compare quickly, by name."""
+    """The default generators on the CPU, and a loader's own. States are values that compare quickly, by name.
 
-    def __init__(self, loader: Any) -> None:
+    counters: the script's `ReadCounters`, which are restored with the rank's other state, as the default generators are"""
+
+    def __init__(self, loader: Any, counters: Any = None) -> None:
         numpy = sys.modules.get("numpy.random")
         defaults = {"python": random, "torch": torch.default_generator, **({"numpy": numpy.get_state.__self__} if numpy else {})}
         self._own: dict[str, Any] = {}
         for path, value in _generators_of(loader):
             if not any(value is known for known in defaults.values()):
                 self._own[f".{path}"] = value
-        self._all = {**defaults, **self._own}
+        self._counters = counters
+        self._all = {**defaults, **self._own, **({} if counters is None else {"counters": counters})}
 
     def generators(self) -> list[Any]:
         return list(self._all.values())
 
     def take(self) -> dict[str, Any]:
-        return {**slow_defaults(), "torch": state_of(torch.default_generator), **self.take_own()}
+        counters = {"counters": state_of(self._counters)} if self._counters else {}
+        return {**slow_defaults(), "torch": state_of(torch.default_generator), **self.take_own(), **counters}
 
     def take_own(self) -> dict[str, Any]:
         return {name: state_of(generator) for name, generator in self._own.items()}

@@ -69,6 +69,7 @@ class Pass:
     budget: as `--max-bad-batches`
     on_the_way: called for each batch that is read only to get to a position
     seeds: None for a loader whose order depends only on generators and counters
+    counters: as for `Draws`
 
     read: the number of the next batch
     errors: by number, the errors for which recent batches were substituted
@@ -76,11 +77,13 @@ class Pass:
     reading_ns: how long this process has waited for the batches
     """
 
-    def __init__(self, reader: Reader, keeps: bool, budget: int, on_the_way: Callable[[], None], seeds: SeedLog | None) -> None:
+    def __init__(
+        self, reader: Reader, keeps: bool, budget: int, on_the_way: Callable[[], None], seeds: SeedLog | None, counters: Any = None
+    ) -> None:
         if seeds:
             seed_hooks.prepare()
         self.reader = reader
-        self.draws = Draws(reader.loader)
+        self.draws = Draws(reader.loader, counters)
         self.read = 0
         self.exhausted = False
         self.errors: dict[int, Exception] = {}

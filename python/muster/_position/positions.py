@@ -220,7 +220,8 @@ class _Epoch:
     def _new_pass(self) -> Pass:
         reader, run = self._reader, self._run
         keeps = (reader.has_workers or reader.is_stream) and getattr(run, "goes_back", True)
-        return Pass(reader, keeps, run.skipping.budget, run.reading_wait.shows_progress, self._seeds)
+        counters = getattr(getattr(run, "script_state", None), "read_counters", None)
+        return Pass(reader, keeps, run.skipping.budget, run.reading_wait.shows_progress, self._seeds, counters)
 
     def state(self) -> dict[str, Any]:
         batches = min(self._used(), self._delivered) if self._used else self._delivered

@@ -139,6 +139,43 @@ def test_running_statistics_are_restored_and_recorded_once_where_ddp_broadcasts_
     assert ranks(2, work) == [0, 0]
 
 
+class Growing:
+    """A collator with a curriculum."""
+
+    def __init__(self) -> None:
+        self.batches = 0
+
+    def __call__(self, numbers: list[int]) -> torch.Tensor:
+        self.batches += 1
+        return torch.tensor(numbers) + 100 * self.batches
+
+
+class Numbers(torch.utils.data.IterableDataset[int]):
+    def __iter__(self) -> Any:
+        return iter(range(SAMPLES // 2))
+
+
+class WithCurriculum(Model):
+    def __init__(self, job: Job, data: Any) -> None:
+        super().__init__(job, divides=False)
+        self.data, self.collator = data, Growing()
+
+    def train_dataloader(self) -> DataLoader[Any]:
+        return DataLoader(self.data, 2, collate_fn=self.collator)
+
+
+@pytest.mark.parametrize("data", [range(SAMPLES // 2), Numbers()], ids=["sized", "stream"])
+def test_a_collator_counts_each_batch_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, data: Any) -> None:
+    monkeypatch.chdir(tmp_path)
+
+    def work(rank: int) -> None:
+        job = Job(rank, [(2, 2), (2, 4), (2, None)])
+        job.fit(model=WithCurriculum(job, data), devices=2, strategy="ddp", use_distributed_sampler=False)
+        assert job.seen == [number + 100 * (number // 2 + 1) for number in range(SAMPLES // 2)], job.seen
+
+    assert ranks(2, work) == [0, 0]
+
+
 class Edited(Model):
     """Its batch size changes with the world size, but does not keep the global batch."""
 

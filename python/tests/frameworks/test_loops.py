@@ -124,6 +124,23 @@ class Training:
                 break
 Training().train()
 """,
+    "a curriculum in a dataset": """
+class Rows(torch.utils.data.Dataset):
+    def __init__(self):
+        self.reads = 0
+    def __len__(self):
+        return 7
+    def __getitem__(self, index):
+        self.reads += 1
+        return torch.full((3,), index + self.reads / 10)
+loader = DataLoader(Rows(), 2, shuffle=True)
+""" + ACCELERATE + f"""
+for epoch in range(2):
+    for batch in loader:
+        mark()
+        {STEP}
+        result.append(batch.sum().item())
+""",
     "two optimizers, of which one accumulates": """
 accelerator = Accelerator(cpu=True)
 head = torch.nn.Linear(1, 1)

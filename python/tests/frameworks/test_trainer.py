@@ -18,7 +18,7 @@ import pytest
 import torch
 import transformers
 from muster import Run, adapters, stateless
-from muster._frameworks.trainer import checkpoints, support
+from muster._frameworks.trainer import checkpoints, repeated_hooks, support
 from muster._frameworks.trainer.batch import Split, split
 from muster._frameworks.trainer.call import TrainCall
 from muster._frameworks.trainer.resuming import Resume
@@ -120,6 +120,50 @@ class Counts(TrainerCallback):
         self.own += [random.random()] if state.is_world_process_zero else []
 
 
+class Shrinks(TrainerCallback):
+    """Changes each part of the restored state at the beginning of an epoch."""
+
+    def on_epoch_begin(self, args: Any, state: Any, control: Any, model: Any, optimizer: Any, lr_scheduler: Any, **_: Any) -> None:
+        head, norm = model.lm_head.weight, model.model.norm.weight
+        head.data.mul_(0.9)
+        norm.data = norm.data * 0.8
+        for moments in optimizer.state.values():
+            moments["exp_avg"].zero_()
+        optimizer.state.pop(head, None)
+        lr_scheduler.step()
+
+
+class Curriculum:
+    """A collator that masks fewer tokens with each batch, in training and in evaluations."""
+
+    def __init__(self) -> None:
+        self.batches = self.level = 0
+
+    def __call__(self, rows: list[dict[str, Any]]) -> dict[str, torch.Tensor]:
+        self._count()
+        tokens = torch.tensor([row["input_ids"] for row in rows])
+        return {"input_ids": tokens.masked_fill(tokens > self.batches + self.level, 0), "labels": tokens}
+
+    def _count(self) -> None:
+        self.batches += 1
+        if self.batches % 3 == 0:
+            self.level += 1
+
+
+class Caching:
+    """A collator whose count is of no use without its cache."""
+
+    def __init__(self) -> None:
+        self.cache: dict[int, Any] = {}
+        self.size = 0
+
+    def __call__(self, rows: list[dict[str, Any]]) -> dict[str, torch.Tensor]:
+        assert self.size == len(self.cache)
+        self.cache[self.size] = rows
+        self.size += 1
+        return collate(rows)
+
+
 class WithOwnFile(Trainer):
     """Its checkpoints have a file more, which Muster's state lacks."""
 
@@ -140,15 +184,16 @@ def llama() -> LlamaForCausalLM:
 
 def build(job: Job, folder: str, stream: bool = False, communicates: bool = False, init: bool = False, **arguments: Any) -> Trainer:
     set_seed(1)
-    kind = arguments.pop("kind", Trainer)
+    kind, further = arguments.pop("kind", Trainer), [each() for each in arguments.pop("callbacks", ())]
+    collator = arguments.pop("collator", lambda: collate)()
     usual = {"max_steps": 8, "per_device_train_batch_size": 4, "gradient_accumulation_steps": 2, "logging_steps": 2, "learning_rate": 0.01}
     intervals = {"eval_strategy": "steps", "eval_steps": 2, "save_steps": 4}
     args = TrainingArguments(folder, use_cpu=True, report_to="none", disable_tqdm=True, **{**usual, **intervals, **arguments})
     data = datasets.Dataset.from_dict({"input_ids": ROWS.tolist()})
     training = data.select(range(36)).to_iterable_dataset(num_shards=2) if stream else data.select(range(40))
     model = {"model_init": llama} if init else {"model": llama()}
-    callbacks = [Counts(job, communicates), Points(job)]
-    return kind(args=args, data_collator=collate, train_dataset=training, eval_dataset=data.select(range(8)), callbacks=callbacks, **model)
+    callbacks = [Counts(job, communicates), *further, Points(job)]
+    return kind(args=args, data_collator=collator, train_dataset=training, eval_dataset=data.select(range(8)), callbacks=callbacks, **model)
 
 
 def outcome(trainer: Trainer) -> Any:
@@ -176,6 +221,10 @@ CASES: dict[str, tuple[dict[str, Any], list[tuple[str, int, int]]]] = {
         {"logging_steps": 0.25, "save_steps": 0.5, "restore_callback_states_from_checkpoint": True, "ignore_data_skip": True},
         [("step", 3, 0), ("step", 5, 1)],
     ),
+    "a callback that changes weights": ({"callbacks": [Shrinks]}, [("step", 2, 1), ("step", 5, 0), ("evaluation", 6, 1), ("step", 8, 0)]),
+    "curriculum": ({"collator": Curriculum}, [("step", 2, 0), ("evaluation", 2, 1), ("step", 4, 1), ("step", 5, 0), ("evaluation", 8, 0)]),
+    "curriculum on a stream": ({"collator": Curriculum, "stream": True}, [("step", 2, 0), ("step", 3, 1), ("step", 4, 0), ("step", 6, 0)]),
+    "cache with a count": ({"collator": Caching}, [("step", 3, 0), ("step", 5, 1)]),
     "subclass": ({"kind": WithOwnFile, "max_steps": 3}, [("step", 3, 1)]),
     "own checkpoint": ({"checkpoint": "calm/checkpoint-4"}, [("step", 5, 0), ("step", 6, 1), ("evaluation", 6, 0), ("step", 7, 1)]),
 }
@@ -210,6 +259,24 @@ def test_trainer_ends_as_if_no_rank_had_died(tmp_path: Path, monkeypatch: pytest
             assert job.lines == [[2, 4, 4, 6, 6, 8], [2, 2, 4, 6, 8]][rank]
 
     assert ranks(2, work) == [0, 0]
+
+
+@pytest.mark.parametrize("host_bytes", [0, 1 << 20])
+def test_a_repeated_hook_is_undone_or_reported(monkeypatch: pytest.MonkeyPatch, host_bytes: int) -> None:
+    monkeypatch.setattr(repeated_hooks, "HOST_BYTES_MAX", host_bytes)
+    model, cannot_undo = torch.nn.BatchNorm1d(2), mock.Mock()
+    optimizer = torch.optim.SGD([model.weight], lr=0.5)
+    restored = {"model": model, "optimizer": optimizer, "scheduler": torch.optim.lr_scheduler.StepLR(optimizer, 1)}
+    with repeated_hooks.undone(restored, cannot_undo):
+        model.weight.data.neg_()
+        model.running_mean = torch.ones(2)
+        model.register_buffer("mask", torch.ones(2), persistent=False)
+        optimizer.param_groups[0]["lr"] = 0.25
+    assert (model.weight.tolist(), model.running_mean.tolist(), optimizer.param_groups[0]["lr"]) == ([1, 1], [0, 0], 0.5)
+    assert hasattr(model, "mask") and not cannot_undo.called
+    with repeated_hooks.undone(restored, cannot_undo):
+        model.bias.data.add_(1)
+    assert (model.bias.tolist(), cannot_undo.call_count) == (([0, 0], 0) if host_bytes else ([1, 1], 1))
 
 
 @pytest.mark.parametrize(("world_size", "expected"), [(4, (8, 2)), (2, (8, 4)), (8, (8, 1)), (16, (4, 1)), (5, (6, 2)), (7, (4, 2))])
