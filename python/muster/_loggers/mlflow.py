@@ -3,14 +3,19 @@ parameter, so the first value stays."""
 
 from __future__ import annotations
 
+import contextlib
+import functools
 import itertools
+import os
+import shutil
 import sys
+import threading
 import time
 from collections.abc import Callable, Sequence
 from types import ModuleType
 from typing import Any
 
-from .._patching import Patches
+from .._patching import LASTING, Patches
 from .._recovery.rank import say, tolerated
 from . import process, runs
 from .journal import Journal, Journals, plain_value
@@ -20,6 +25,7 @@ NAME = "MLflow"
 CONTINUE, ONCE = "continue the run in MLflow", "keep each step once in MLflow"
 RUN_NAME, PARENT = "mlflow.runName", "mlflow.parentRunId"  # tags
 SYSTEM = "system/"  # metrics of MLflow's own thread, which counts by itself
+FILE_STORE, RECORD = "mlflow.store.tracking.file_store", "meta.yaml"
 
 _runs, _journals = runs.Runs(NAME), Journals(NAME)
 _parameters: dict[str, dict[str, str]] = {}  # the parameters that each continued run had already
@@ -30,11 +36,42 @@ def attach(module: ModuleType, patches: Patches) -> None:
     global _log_batch
     client = module.MlflowClient
     _log_batch = client.log_batch
+    patches.wrap(client, "__init__", _construct)
     patches.wrap(client, "create_run", _create)
     patches.wrap(client, "set_terminated", _terminate)
     patches.wrap(client, "log_batch", _batch)
     patches.wrap(client, "log_metric", _metric)
     patches.wrap(client, "log_param", _parameter)
+
+
+# ---- the file store
+
+
+def _construct(plain: Callable[..., None], *arguments: Any, **named: Any) -> None:
+    """MLflow imports a store when a client first needs it."""
+    plain(*arguments, **named)
+    _follow_store(sys.modules.get(FILE_STORE))
+
+
+@functools.lru_cache(maxsize=None)
+def _follow_store(module: ModuleType | None) -> None:
+    LASTING.wrap(module, "write_yaml", _write)
+
+
+def _write(plain: Callable[..., Any], root: Any, file_name: Any, *arguments: Any, **named: Any) -> Any:
+    """Replaces a run's record in one step. MLflow rewrites the record in place at each change of the status, and a process that ends
+    meanwhile leaves an empty file, at which every search of the experiment fails."""
+    if file_name == RECORD and named.get("overwrite") and process.attempt():  # a spare may create no file
+        name = f".{os.getpid()}-{threading.get_native_id()}-{RECORD}"
+        draft, record = os.path.join(root, name), os.path.join(root, RECORD)
+        try:
+            plain(root, name, *arguments, **named)
+            shutil.copymode(record, draft)
+            return os.replace(draft, record)
+        except OSError:  # the folder or its file system may allow only a write in place
+            with contextlib.suppress(OSError):
+                os.unlink(draft)
+    return plain(root, file_name, *arguments, **named)
 
 
 # ---- runs

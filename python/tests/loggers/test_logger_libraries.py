@@ -22,6 +22,7 @@ os.environ.update(logged.OFFLINE)
 import mlflow
 import torch
 import wandb
+import yaml
 from muster._before_script import muster_hooks
 from muster._loggers import event_files, journal, process, wandb_files
 from torch.utils.tensorboard import SummaryWriter
@@ -161,6 +162,41 @@ def test_mlflow_gets_what_was_queued_and_keeps_its_first_parameters_and_values(c
     said = capfd.readouterr().err
     assert "resume stays 1 although it is now 5" in said
     assert "loss at step 6 was 6 and is now 6.5" in said
+
+
+@pytest.mark.parametrize("is_reopening", [False, True])
+def test_mlflow_keeps_a_run_whose_process_ends_while_it_writes_the_status(is_reopening: bool) -> None:
+    def ends_within(call: Callable[[], object]) -> None:
+        with mock.patch.object(yaml, "dump", lambda *_, **__: os._exit(0)):  # the file is open, and empty
+            call()
+        raise AssertionError("MLflow has written no status")
+
+    def fails() -> None:
+        fold(0, 1, 6, is_tagged=False)
+        try:
+            raise RuntimeError("Connection reset by peer")
+        finally:
+            ends_within(lambda: mlflow.end_run("FAILED"))
+
+    if is_reopening:
+        attempt(1, lambda: fold(0, 1, 6, is_tagged=False), is_killed=True)
+        attempt(2, lambda: ends_within(mlflow.start_run))
+    else:
+        attempt(1, fails)
+    attempt(3, lambda: fold(0, 5, 9, is_tagged=False))
+    assert logged.in_mlflow("loss") == [("FINISHED", NINE)]
+
+
+def test_mlflow_writes_the_status_in_place_where_no_file_can_be_replaced() -> None:
+    def train() -> None:
+        fold(0, 1, 8, is_tagged=False)
+        mlflow.log_metric("loss", 9, step=9)
+        with mock.patch.object(os, "replace", side_effect=PermissionError):
+            mlflow.end_run()
+
+    attempt(1, train)
+    assert logged.in_mlflow("loss") == [("FINISHED", NINE)]
+    assert {file.name for file in Path("mlruns").rglob("*.yaml")} == {"meta.yaml"}
 
 
 def fold(number: int, first: int, last: int, is_tagged: bool) -> None:
