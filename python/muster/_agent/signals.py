@@ -13,9 +13,11 @@ from typing import Any
 
 ASK_FOR_THE_END = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 USUAL = (signal.SIG_DFL, signal.default_int_handler)
+CLEAN_UP_SECONDS = 5.0  # as the grace period after a failure, in the Java class StopBudget
 
 _passing: set[int] = set()  # signals that `pass_on` has sent, and that have not arrived yet
 _framework_errors: list[BaseException] = []
+_clean_up = threading.RLock()  # held by a clean-up, or by the thread that ends the process
 
 
 class Signals:
@@ -132,3 +134,35 @@ def sigterm_raises(error: BaseException) -> Iterator[None]:
 def framework_error(number: int) -> BaseException | None:
     """The exception that ends a stopped training whose script does not handle the signal."""
     return _framework_errors[-1] if _framework_errors and number == signal.SIGTERM else None
+
+
+@contextlib.contextmanager
+def clean_up() -> Iterator[None]:
+    """Encloses code that writes files after an error. A lost peer causes both that error and the end of this process, so the two
+    coincide. A SIGTERM without a handler ends the process after the block, and so does a thread in `after_clean_up`."""
+    heard: list[int] = []
+
+    def note(number: int, _: FrameType | None) -> None:
+        heard.append(number)
+
+    with _clean_up:
+        if threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
+            signal.signal(signal.SIGTERM, note)
+        try:
+            yield
+        finally:
+            if signal.getsignal(signal.SIGTERM) is note:
+                signal.signal(signal.SIGTERM, signal.SIG_DFL)
+            if heard:
+                signal.raise_signal(signal.SIGTERM)
+
+
+@contextlib.contextmanager
+def after_clean_up() -> Iterator[None]:
+    """Encloses the end of the process; any thread. Waits for a `clean_up` that has begun, and lets none begin."""
+    is_held = _clean_up.acquire(timeout=CLEAN_UP_SECONDS)
+    try:
+        yield
+    finally:
+        if is_held:
+            _clean_up.release()

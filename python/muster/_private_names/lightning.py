@@ -119,6 +119,7 @@ FABRIC_STEPS: Names = {"wrappers:_FabricOptimizer": ("optimizer", "step")}
 OPTIONAL: Names = {
     "callbacks:ModelCheckpoint": ("_last_time_checked",),
     "core.module:LightningModule": ("_hparams", "_hparams_initial"),
+    "trainer.call": ("_interrupt",),
     "loops:_TrainingEpochLoop": ("_broadcast_sigterm_tensor",),
     "strategies:DDPStrategy": ("_pl_static_graph_delay_done",),
 }

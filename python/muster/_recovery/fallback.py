@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NoReturn
 
+from .._agent import signals
 from .._agent.fencing import FENCED
 from .._agent.link import Link
 from .._agent.page import ControlPage
@@ -114,8 +115,9 @@ FALLBACK = Fallback()
 
 def retire(reason: str) -> NoReturn:
     """The master starts a new process, and counts no failure."""
-    _send("failed", generation=0, step=-1, error=f"{RETIRES} {reason}")
-    exit_at_once(FENCED)
+    with signals.after_clean_up():
+        _send("failed", generation=0, step=-1, error=f"{RETIRES} {reason}")
+        exit_at_once(FENCED)
 
 
 def exit_at_once(code: int) -> NoReturn:

@@ -114,7 +114,8 @@ class Stop:
         return self._signals.heard
 
     def _exit(self) -> NoReturn:
-        os._exit(128 + (self._signals.heard or signal.SIGTERM))
+        with signals.after_clean_up():
+            os._exit(128 + (self._signals.heard or signal.SIGTERM))
 
     def _ask(self, number: int) -> bool:
         try:

@@ -30,6 +30,7 @@ METRICS = "muster_metrics"  # in the checkpoint of a stop: the end of the epoch 
 
 def install(package: Package) -> None:
     rank.PATCHES.wrap(package.root.Trainer, "save_checkpoint", _logged_save)
+    rank.PATCHES.wrap(sys.modules.get(f"{package.name}.trainer.call"), "_interrupt", _clean_up)
     if not private.missing_in(package.name, private.POSITION):
         rank.PATCHES.wrap(package.part("loops")._TrainingEpochLoop, "on_run_start", _begin_epoch)
 
@@ -52,6 +53,12 @@ def _logged_save(plain: Callable[..., Any], trainer: Any, filepath: Any, *argume
     if _events(trainer) and not weights_only:
         own_saves.saved(filepath, trainer.global_step)
     return result
+
+
+def _clean_up(plain: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+    """Lightning calls `on_exception` and finalizes its loggers. Without Muster, its handler of SIGTERM is still set meanwhile."""
+    with signals.clean_up():
+        return plain(*arguments, **named)
 
 
 def _begin_epoch(plain: Callable[..., Any], loop: Any, data_fetcher: Any, *arguments: Any, **named: Any) -> None:
