@@ -171,6 +171,18 @@ class TorchrunContractTest {
     }
   }
 
+  @Test
+  void givenAHandlerThatSavesForLong_whenAnotherRankFails_thenItsFileIsWhole() throws Exception {
+    var file = muster.directory().resolve("saved");
+    var script = Torch.script("saves_slowly.py").toString();
+    muster.environment("PYTHON_EXEC", Torch.quickest());
+
+    var run = muster.run("--nproc_per_node", "2", "--max_restarts", "1", script, file.toString());
+
+    assertThat(run.awaitExit()).as(run.output()).isZero();
+    assertThat(file).hasSize(16 << 20);
+  }
+
   private void forget() {
     Folders.delete(muster.directory().resolve("torchrun-logs"));
     Folders.delete(muster.directory().resolve("logs"));

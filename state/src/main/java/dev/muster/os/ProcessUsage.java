@@ -26,13 +26,7 @@ public record ProcessUsage(long cpuNs, long bytes) {
             .limit(4)
             .mapToLong(Long::parseLong)
             .sum();
-    long bytes =
-        read(pid, "io")
-            .lines()
-            .filter(line -> line.matches("(rchar|wchar|read_bytes): .*"))
-            .mapToLong(line -> Long.parseLong(line.substring(line.indexOf(' ') + 1)))
-            .sum();
-    return new ProcessUsage(ticks * TICK_NS, bytes);
+    return new ProcessUsage(ticks * TICK_NS, io(pid, "rchar|wchar|read_bytes"));
   }
 
   /**
@@ -40,10 +34,31 @@ public record ProcessUsage(long cpuNs, long bytes) {
    * the host.
    */
   public static ProcessUsage withDescendants(long pid) {
-    return ProcessHandle.of(pid).stream()
-        .flatMap(process -> Stream.concat(Stream.of(process), process.descendants()))
+    return family(pid)
         .map(process -> of(process.pid()))
         .reduce(NONE, (a, b) -> new ProcessUsage(a.cpuNs + b.cpuNs, a.bytes + b.bytes));
+  }
+
+  /**
+   * Returns a counter that grows while a process or a descendant writes. Most bytes count twice:
+   * {@code wchar} grows only when a call returns, and {@code write_bytes} only on some file
+   * systems.
+   */
+  public static long writesWithDescendants(long pid) {
+    return family(pid).mapToLong(process -> io(process.pid(), "wchar|write_bytes")).sum();
+  }
+
+  private static Stream<ProcessHandle> family(long pid) {
+    return ProcessHandle.of(pid).stream()
+        .flatMap(process -> Stream.concat(Stream.of(process), process.descendants()));
+  }
+
+  private static long io(long pid, String fields) {
+    return read(pid, "io")
+        .lines()
+        .filter(line -> line.matches("(" + fields + "): .*"))
+        .mapToLong(line -> Long.parseLong(line.substring(line.indexOf(' ') + 1)))
+        .sum();
   }
 
   private static String read(long pid, String file) {

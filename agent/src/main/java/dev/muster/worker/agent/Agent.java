@@ -163,6 +163,7 @@ public final class Agent implements Core<AgentEvent> {
       case AgentEvent.StatesListed e -> resumes.listed(e, fx);
       case AgentEvent.StoreOpened e -> store.opened(e, fx);
       case AgentEvent.StoreLooked e -> store.looked(e, fx);
+      case AgentEvent.WritesCounted e -> crew.writesCounted(e, fx);
       case AgentEvent.PeersTried(var trial, var unreached) ->
           link.tell(new ToMaster.PeersTried(settings.node(), trial, unreached), fx);
       case AgentEvent.GpusTimed(var told) -> gpus.timed(told, fx);
@@ -667,6 +668,7 @@ public final class Agent implements Core<AgentEvent> {
       case SHARED_MEMORY -> startAdmitted(fx);
       case CUDA_ERROR -> cudaErrors.due(fx);
       case TERM, KILL -> crew.signalDue(event, fx);
+      case WRITES -> fx.perform(new AgentAction.CountWrites(event.worker()));
     }
   }
 

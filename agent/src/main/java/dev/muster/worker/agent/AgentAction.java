@@ -33,6 +33,9 @@ public sealed interface AgentAction extends Effects.Action {
   /** Answered by StoreLooked, if it is open. */
   record LookAtStore(long generation) implements AgentAction {}
 
+  /** Answered by WritesCounted, if the worker's process runs. */
+  record CountWrites(WorkerId worker) implements AgentAction {}
+
   /**
    * Asks a worker to end, and what it has started once it has, or kills all of them; nothing
    * happens when it is gone.

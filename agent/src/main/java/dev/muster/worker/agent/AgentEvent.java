@@ -209,6 +209,13 @@ public sealed interface AgentEvent {
       long generation, int joined, List<Integer> missing, Map<String, Integer> waiting)
       implements AgentEvent {}
 
+  /**
+   * Answer to {@link AgentAction.CountWrites}.
+   *
+   * @param bytes a counter that grows while the worker's process or a descendant writes
+   */
+  record WritesCounted(WorkerId worker, long bytes) implements AgentEvent {}
+
   /** Answer to {@link AgentAction.Knock}. */
   record Knocked(long number, boolean answered) implements AgentEvent {}
 
@@ -255,6 +262,8 @@ public sealed interface AgentEvent {
     LEAVE,
     TERM,
     KILL,
+    /** a rank that has outlived its signal may be writing a file */
+    WRITES,
     /** ranks should have come to the store */
     STORE,
     /** members should have left the group that they made */

@@ -53,6 +53,7 @@ final class Crew {
   private final Set<WorkerId> overdue = new TreeSet<>(); // killed at the end of that period
   private final Set<WorkerId> idle = new TreeSet<>(); // stand-ins without a process
   private final Set<WorkerId> endingItself = new TreeSet<>();
+  private final LastWrites lastWrites = new LastWrites();
   private int askedBy = ToAgent.Shutdown.SIGTERM; // plain commands
   private Revision revision = Revision.NONE;
 
@@ -124,7 +125,8 @@ final class Crew {
     link.tell(report, fx);
   }
 
-  private static void cancelSignals(WorkerId id, Effects<AgentEvent> fx) {
+  private void cancelSignals(WorkerId id, Effects<AgentEvent> fx) {
+    lastWrites.forget(id, fx);
     fx.cancel(due(AgentEvent.Timer.TERM, id).key());
     fx.cancel(due(AgentEvent.Timer.KILL, id).key());
   }
@@ -276,7 +278,24 @@ final class Crew {
     }
   }
 
-  private static void killIn(WorkerId id, long ns, Effects<AgentEvent> fx) {
+  /** As {@link #kill}, but a process {@linkplain LastWrites that writes} gets more time. */
+  void killAfterWrites(WorkerId id, long graceNs, String reason, Effects<AgentEvent> fx) {
+    kill(id, graceNs, reason, fx);
+    if (hasProcess(id)) {
+      lastWrites.watch(id, graceNs, link.terms().job().graceNs(), fx);
+    }
+  }
+
+  void writesCounted(AgentEvent.WritesCounted count, Effects<AgentEvent> fx) {
+    lastWrites.counted(count, fx).ifPresent(ns -> armKill(count.worker(), ns, fx));
+  }
+
+  private void killIn(WorkerId id, long ns, Effects<AgentEvent> fx) {
+    lastWrites.forget(id, fx);
+    armKill(id, ns, fx);
+  }
+
+  private static void armKill(WorkerId id, long ns, Effects<AgentEvent> fx) {
     fx.timer(due(AgentEvent.Timer.KILL, id).key(), ns, due(AgentEvent.Timer.KILL, id));
   }
 
@@ -376,6 +395,7 @@ final class Crew {
   }
 
   void signalDue(AgentEvent.Due due, Effects<AgentEvent> fx) {
+    lastWrites.forget(due.worker(), fx);
     if (hasProcess(due.worker())) {
       if (due.timer() == AgentEvent.Timer.KILL && !workers.get(due.worker()).lost()) {
         overdue.add(due.worker());

@@ -167,7 +167,7 @@ final class StandInDuty {
     long graceNs = StopBudget.restartNs(link.terms().job());
     members().stream()
         .filter(rank -> !rank.lost() && !crew.wasAsked(rank.id()))
-        .forEach(rank -> crew.kill(rank.id(), graceNs, reason, fx));
+        .forEach(rank -> crew.killAfterWrites(rank.id(), graceNs, reason, fx));
   }
 
   /** A process on a failed GPU may never end, and the next group does not use that GPU. */

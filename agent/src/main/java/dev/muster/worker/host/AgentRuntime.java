@@ -1,6 +1,7 @@
 package dev.muster.worker.host;
 
 import dev.muster.collectives.shared.SharedMemoryGroups;
+import dev.muster.os.ProcessUsage;
 import dev.muster.protocol.RunId;
 import dev.muster.protocol.WorkerId;
 import dev.muster.protocol.core.Effects;
@@ -298,6 +299,7 @@ public final class AgentRuntime implements AutoCloseable {
       case AgentAction.OpenStore a -> looks.execute(() -> store.open(a, sink));
       case AgentAction.CloseStore a -> looks.execute(() -> store.close(a.generation()));
       case AgentAction.LookAtStore a -> looks.execute(() -> store.look(a.generation(), sink));
+      case AgentAction.CountWrites a -> looks.execute(() -> countWrites(a.worker()));
       case AgentAction.Persist a -> checkpoints.persist(a, sink);
       case AgentAction.CommitCheckpoint a -> checkpoints.commit(a, sink);
       case AgentAction.Salvage a -> checkpoints.salvage(a, sink);
@@ -336,6 +338,13 @@ public final class AgentRuntime implements AutoCloseable {
   private void renew(long deadlineNs) {
     pages.lease(deadlineNs);
     workers.lease((deadlineNs - System.nanoTime()) / 1_000_000);
+  }
+
+  private void countWrites(WorkerId id) {
+    long pid = workers.pid(id);
+    if (pid != 0) {
+      sink.accept(new AgentEvent.WritesCounted(id, ProcessUsage.writesWithDescendants(pid)));
+    }
   }
 
   private void look(AgentAction.Look a) {

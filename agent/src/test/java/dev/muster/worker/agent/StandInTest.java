@@ -149,6 +149,46 @@ class StandInTest {
     assertThat(agent.lastRevoked()).isPresent();
   }
 
+  @ParameterizedTest
+  @CsvSource({"0, 0, 5", "5000, 99, 5", "50000000, 12, 17", "50000000, 99, 30"})
+  void givenRankThatWrites_whenAnotherFails_thenItsGraceBeginsAfterItsWrites_upToTorchruns(
+      long bytesPerSecond, int writtenSeconds, int killedSeconds) {
+    starts();
+    exits(0, Exit.signal(9));
+
+    for (int second = 1; second < killedSeconds; second++) {
+      countsAfterSecond(1_000_000 + bytesPerSecond * Math.min(second, writtenSeconds));
+    }
+    passes(990);
+    assertThat(signals(1)).containsExactly(Signal.Kind.TERM);
+    passes(20);
+    assertThat(signals(1)).containsExactly(Signal.Kind.TERM, Signal.Kind.KILL);
+    exits(1, Exit.signal(9));
+
+    assertThat(retirements()).containsExactly(false, true);
+  }
+
+  @Test
+  void givenRankThatWrites_whenItGetsAnotherGrace_thenItsWritesDoNotExtendThatGrace() {
+    starts();
+    exits(0, Exit.signal(9));
+    countsAfterSecond(0);
+
+    agent.order(new ToAgent.Kill(worker(1), 2_000 * MS, "the node leaves"));
+    agent.on(new AgentEvent.WritesCounted(worker(1), 50_000_000));
+    passes(2_010);
+
+    assertThat(signals(1)).containsExactly(Signal.Kind.TERM, Signal.Kind.KILL);
+  }
+
+  /** Answers the one count that the next second brings. */
+  private void countsAfterSecond(long bytes) {
+    int before = agent.fx.performed(AgentAction.CountWrites.class).size();
+    passes(1_000);
+    assertThat(agent.fx.performed(AgentAction.CountWrites.class)).hasSize(before + 1);
+    agent.on(new AgentEvent.WritesCounted(worker(1), bytes));
+  }
+
   @Test
   void givenRevoke_whenOneRankFailsByItself_thenOnlyTheOtherRetires() {
     starts();

@@ -12,8 +12,9 @@ public final class StopBudget {
 
   /**
    * Returns how long a command's ranks may take to end after one of them has failed. They mostly
-   * hang in a collective, where Python runs no handler, so waiting longer saves nothing. A grace
-   * period that the user has set counts all the same.
+   * hang in a collective, where Python runs no handler, so waiting longer saves nothing. An agent
+   * extends this time for a rank that writes. A grace period that the user has set counts all the
+   * same.
    */
   public static long restartNs(JobSpec job) {
     long usualNs = ScriptStart.ignoresSigterm(job.worker()) ? IGNORED_GRACE_NS : RESTART_GRACE_NS;

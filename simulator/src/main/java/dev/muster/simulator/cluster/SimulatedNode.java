@@ -370,6 +370,7 @@ public final class SimulatedNode {
           AgentAction.ShowNote _,
           AgentAction.TimeGpus _,
           AgentAction.CloseStore _,
+          AgentAction.CountWrites _,
           AgentAction.LookAtStore _ -> {}
       case AgentAction.OpenStore open ->
           later(LOOK_NS, () -> tell(new AgentEvent.StoreOpened(open.generation(), id + ":3", "")));
