@@ -16,8 +16,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 
 /** The tests of the package in python/, under pytest. */
 @Timeout(Await.TEST_SECONDS)
@@ -119,12 +117,38 @@ class PythonClientTest {
         "--ignore=tests/test_wheel.py");
   }
 
-  @ParameterizedTest
-  @ValueSource(strings = {"python-3.11", "python-3.12", "python-3.13", "python-3.14"})
+  @Test
   @Tag("pythons")
-  @Timeout(2 * Await.TEST_SECONDS) // each Python takes a quarter of an hour beside other real runs
-  void givenEarlierPython_whenTheQuickTestsAndThoseOfTheWalkRun_thenAllPass(String set)
-      throws Exception {
+  @Timeout(2 * Await.TEST_SECONDS)
+  void givenPython311_whenTheQuickTestsAndThoseOfTheWalkRun_thenAllPass() throws Exception {
+    quickTestsAndWalk("python-3.11");
+  }
+
+  @Test
+  @Tag("pythons")
+  @Timeout(2 * Await.TEST_SECONDS)
+  void givenPython312_whenTheQuickTestsAndThoseOfTheWalkRun_thenAllPass() throws Exception {
+    quickTestsAndWalk("python-3.12");
+  }
+
+  @Test
+  @Tag("pythons")
+  @Timeout(2 * Await.TEST_SECONDS)
+  void givenPython313_whenTheQuickTestsAndThoseOfTheWalkRun_thenAllPass() throws Exception {
+    quickTestsAndWalk("python-3.13");
+  }
+
+  @Test
+  @Tag("pythons")
+  @Timeout(2 * Await.TEST_SECONDS)
+  void givenPython314_whenTheQuickTestsAndThoseOfTheWalkRun_thenAllPass() throws Exception {
+    quickTestsAndWalk("python-3.14");
+  }
+
+  /**
+   * Takes up to a quarter of an hour beside other real runs, so each Python is a job of its own.
+   */
+  private static void quickTestsAndWalk(String set) throws Exception {
     pytest(Libraries.python(set), "tests", "-k", "not slow or test_walk", report(set));
   }
 
