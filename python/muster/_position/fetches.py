@@ -52,6 +52,10 @@ class Fetches:
         self.newest, self._indices = Fetch(), 0
         self.is_followed = self.is_verified = self.is_doubted = False
 
+    def discard(self) -> None:
+        """The newest batch says nothing about the next step."""
+        self.newest = Fetch()
+
     def delivered(self, number: int, size: int, fields: Marks) -> None:
         self.newest = Fetch(number, size, self._indices, fields)
 

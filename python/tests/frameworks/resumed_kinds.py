@@ -255,6 +255,30 @@ def iterators_made_ahead():
     return scores
 
 
+class Prefetcher:
+    def __init__(self, loader):
+        self.loader, self.batches = loader, iter(loader)
+
+    def next(self):
+        return next(self.batches, None)
+
+    def reset(self):
+        self.batches = iter(self.loader)
+
+
+def fetches_after_the_update():
+    """As in BasicSR. A resume repeats the fetch between the loops, whose batch no step gets."""
+    optimizer, sampler = adam(), DistributedSampler(data)
+    prefetcher = Prefetcher(DataLoader(data, 1, sampler=sampler))
+    for epoch in resumable(range(2)):
+        sampler.set_epoch(epoch)
+        prefetcher.reset()
+        rows = prefetcher.next()
+        while resumable() and rows is not None and len(losses) < 12:
+            update(optimizer, rows)
+            rows = prefetcher.next()
+
+
 def slices_of_a_stream():
     def endless(loader):
         while True:

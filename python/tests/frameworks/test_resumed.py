@@ -211,6 +211,16 @@ def test_each_kind_of_wrapped_loop_resumes(tmp_path, kind):
     assert_resumes(tmp_path, f"kinds {kind}", [3, 5, 7, 11])
 
 
+def test_a_batch_that_a_resume_replaces_is_not_taken_for_other_data(tmp_path, monkeypatch):
+    def hook(job, plain=Job._hook):
+        plain(job)
+        progress.reporter.return_value.by_script = False  # so redone steps are compared
+
+    monkeypatch.setattr(Job, "_hook", hook)
+    assert "augmentation" not in assert_resumes(tmp_path, "kinds fetches_after_the_update", [4, 6, 8, 12]).said()
+    assert (tmp_path / "killed" / "steps-0").exists()
+
+
 @pytest.mark.parametrize("line", ["trainer unsaved", "trainer zero2 unsaved", "loop zero2", "kinds late_folder", "lightning ddp"])
 def test_a_guarded_state_of_fp8_resumes(tmp_path, line):
     assert_resumes(tmp_path, f"{line} fp8", [3])

@@ -14,6 +14,7 @@ import torch
 from torch.utils.data import DataLoader
 
 from ..._objects.ownership import PACKAGE, Copied, is_scripts
+from ..._position.fetches import fetches
 from ..._position.positions import DataPosition
 from . import calls
 
@@ -65,6 +66,8 @@ class KeptPass(Copied):
         if path not in passes.positions:
             self._own_state = self._position.state(passes.run).value
             self._own_state.load_state_dict(state)
+        if state:  # the next step may get a restored batch instead of one that the script has fetched on its way back to the loop
+            fetches.discard()
 
     def open(self) -> KeptPass:
         self._batches = self._position.iterate(_as_stock(self._passes.loaders[self._path]), self._number)
