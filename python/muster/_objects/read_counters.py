@@ -32,7 +32,8 @@ class ReadCounters:
         """A pass over the data may have begun already."""
         self._owners = {}
         for path, value in graph.objects.items():
-            names = _counted_by(type(value))
+            kind: type = type(value)
+            names = _counted_by(kind)
             node = graph.nodes.get(f"{path}.") if names else None
             if isinstance(node, Attributes) and len(self._owners) < COUNTERS_MAX:
                 self._owners.update({(f"{path}.", name): node for name in names if type(node.base.get(name)) in (int, float)})
