@@ -50,6 +50,7 @@ class PythonClientTest {
   @Test
   @Tag("frameworks")
   @Tag("newest")
+  @Timeout(2 * Await.TEST_SECONDS) // they take 18 minutes beside other real runs
   void givenTheFrameworks_whenTheirTestsRun_thenAllPass() throws Exception {
     // Its ranks are forks of pytest, which must not have the state that the other files leave.
     var forking = "tests/frameworks/test_restarted_loops.py";
