@@ -51,7 +51,7 @@ class EditedSourcesTest {
       nodes = int(os.environ["WORLD_SIZE"])
       quiet = dict(logger=False, enable_checkpointing=False, enable_progress_bar=False)
       trainer = Trainer(strategy="ddp", devices=1, num_nodes=nodes, max_epochs=10**6, **quiet)
-      trainer.fit(Model(), torch.utils.data.DataLoader(torch.ones(64, 2), batch_size=2))
+      trainer.fit(Model(), torch.utils.data.DataLoader(torch.ones(64, 2), batch_size=2 // nodes))
       """;
 
   @RegisterExtension final MusterRuns muster = new MusterRuns();
