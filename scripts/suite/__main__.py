@@ -116,6 +116,7 @@ class Suite:
             if subprocess.run(WITHOUT_TESTS, shell=True, cwd=HOME, stdin=subprocess.DEVNULL, check=False).returncode:
                 raise RuntimeError("the build has failed; see above")
             self._build.list_tests(self._files)
+        self._build.show_to_launcher()
 
 
 def main(jdk: str, cache: str, first: str, *rest: str) -> bool:

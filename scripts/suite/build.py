@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from xml.etree import ElementTree
@@ -24,6 +25,7 @@ class Build:
     def __init__(self, home: Path, jdk: Path, cache: Path) -> None:
         self.home, self._jdk, self._cache = home, jdk, cache
         self._list = home / "target/tests.tsv"
+        self._began = time.time()
         self._modules = [str(module.text) for module in ElementTree.parse(home / "pom.xml").findall("{*}modules/{*}module")]
 
     def _stamp(self, files: str) -> str:
@@ -33,6 +35,14 @@ class Build:
 
     def is_of(self, files: str) -> bool:
         return self._list.exists() and self._list.read_text().partition("\n")[0] == self._stamp(files)
+
+    def show_to_launcher(self) -> None:
+        """Tests call `./muster`, which would otherwise build again, and delete the jars of the tests beside them."""
+        (self.home / "cli/target/drill.aot").unlink(missing_ok=True)  # of the former jar
+        for module in ("cli", "benchmarks"):
+            mark = self.home / module / "target/muster.built"
+            mark.touch()
+            os.utime(mark, (self._began, self._began))  # so that the launcher sees an edit during the build
 
     def reports(self) -> list[Path]:
         """Where `ClassReports.java` writes under Maven."""

@@ -1,12 +1,16 @@
 """Jobs in real processes, and what is remembered of them."""
 
 import os
+import shutil
 import subprocess
 import sys
+import time
+from pathlib import Path
 
 import pytest
 
 from .. import results, table
+from ..build import Build
 from ..parts import Job, Method
 from ..results import Memory, Result
 from ..runner import Runner
@@ -119,3 +123,24 @@ def test_the_hash_of_the_files_changes_with_edits_and_new_files_but_not_with_ign
     assert len(set(hashes)) == 3
     assert [results.describe(tmp_path, files).endswith("with changes") for files in hashes] == [False, False, True, True]
     assert results.git(tmp_path, "status", "--short") == "?? new"
+
+
+@pytest.mark.parametrize("command", ["run", "bench"])
+def test_the_launcher_builds_after_the_suite_only_if_a_source_was_edited(tmp_path, command):
+    files = {"pom.xml": "<project/>", "cli/target/muster.jar": "", "benchmarks/target/muster-benchmarks.jar": ""}
+    files |= {"scripts/jdk.sh": "find_jdk() { :; }; find_maven() { exit 7; }", "scripts/launch.sh": "launch() { :; }"}
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+        os.utime(tmp_path / name, (0, 0))
+    launcher = shutil.copy(Path(__file__).parents[3] / "muster", tmp_path)
+
+    def builds():
+        return {0: False, 7: True}[subprocess.run([launcher, command], capture_output=True, check=False).returncode]
+
+    build = Build(tmp_path, tmp_path, tmp_path)
+    assert builds()
+    build.show_to_launcher()
+    assert not builds()
+    os.utime(tmp_path / "pom.xml", (time.time() + 1,) * 2)
+    assert builds()
